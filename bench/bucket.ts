@@ -13,11 +13,11 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { MIB } from '../src/core/lru-cache.ts';
-import { readCredentials } from '../test/clients/environment.ts';
+import { MIB } from '../src/base/lru-cache.ts';
 import { bucketFlags, startSeaweedFs } from '../test/support/buckets.ts';
 import { skipWithout } from '../test/support/programs.ts';
 import { startServer } from '../test/support/server.ts';
+import { readCredentials } from '../test/system/clients/environment.ts';
 import { peakMib } from './cpu.ts';
 
 /** The defaults of the AWS CLI. */

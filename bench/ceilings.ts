@@ -5,10 +5,10 @@
  * database. The leader: only another node gets calls, so the leader's CPU time is all for numbering and deriving their events.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { assertDefined } from '../src/core/ids.ts';
-import type { StoreChange } from '../src/platform/database/contract.ts';
-import { parsePostgresUrl } from '../src/platform/database/postgres/address.ts';
-import { openPostgresStore } from '../src/platform/database/postgres/store.ts';
+import { assertDefined } from '../src/base/ids.ts';
+import type { StoreChange } from '../src/server/platform/database/contract.ts';
+import { parsePostgresUrl } from '../src/server/platform/database/postgres/address.ts';
+import { openPostgresStore } from '../src/server/platform/database/postgres/store.ts';
 import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';
 import { findLeader, until } from '../tools/cluster/checker.ts';

@@ -2,25 +2,31 @@
 import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HASH_SIZE, rootOf } from '../src/core/tlog/merkle.ts';
-import { blankTile, TILE_WIDTH, TreeEdge } from '../src/core/tlog/tiles.ts';
-import { BUNDLE_LEAVES, encodeBundle } from '../src/log/tree/bundle.ts';
-import { bundlesInFolder } from '../src/log/tree/bundle-store.ts';
-import { readRecord } from '../src/log/tree/stored-tree.ts';
-import { leafHash } from '../src/platform/audit/entry.ts';
-import { createEncoder } from '../src/platform/audit/event.ts';
-import { Snapshots } from '../src/platform/audit/follower/snapshots.ts';
-import { createHead, extendLog, readHead } from '../src/platform/audit/journal/head.ts';
-import { openLocalStore } from '../src/platform/audit/journal/local/store.ts';
-import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
-import { bundleId, bundleTable, tileId, tileTable, treeTable } from '../src/platform/audit/tree-rows.ts';
-import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
-import { openRows } from '../src/platform/database/rows.ts';
-import type { Rows } from '../src/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
-import { historyPath, journalPath, storePath } from '../src/platform/files/data-files.ts';
-import { OPERATOR_ACCOUNT } from '../src/platform/service/operator/operation.ts';
-import { readState } from '../src/seal/domain-keys/state-row.ts';
+import { historyPath, journalPath, storePath } from '../src/base/files/data-files.ts';
+import { HASH_SIZE, rootOf } from '../src/base/tlog/merkle.ts';
+import { blankTile, TILE_WIDTH, TreeEdge } from '../src/base/tlog/tiles.ts';
+import { BUNDLE_LEAVES, encodeBundle } from '../src/server/log/tree/bundle.ts';
+import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
+import { readRecord } from '../src/server/log/tree/stored-tree.ts';
+import { leafHash } from '../src/server/platform/audit/entry.ts';
+import { createEncoder } from '../src/server/platform/audit/event.ts';
+import { Snapshots } from '../src/server/platform/audit/follower/snapshots.ts';
+import { createHead, extendLog, readHead } from '../src/server/platform/audit/journal/head.ts';
+import { openLocalStore } from '../src/server/platform/audit/journal/local/store.ts';
+import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
+import {
+  bundleId,
+  bundleTable,
+  tileId,
+  tileTable,
+  treeTable,
+} from '../src/server/platform/audit/tree-rows.ts';
+import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
+import { openRows } from '../src/server/platform/database/rows.ts';
+import type { Rows } from '../src/server/platform/database/rows-contract.ts';
+import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
+import { OPERATOR_ACCOUNT } from '../src/server/platform/service/operator/operation.ts';
+import { readState } from '../src/server/seal/domain-keys/state-row.ts';
 import { startEngines } from '../test/support/engines.ts';
 
 const PREFIX = 'filler';

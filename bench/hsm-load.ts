@@ -1,7 +1,7 @@
 /** The load generator for an HSM. Like a real server, it keeps several calls in flight on one TLS connection. */
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
-import { HsmConnection } from '../src/hsm/client/connection.ts';
+import { HsmConnection } from '../src/keys/hsm/client/connection.ts';
 import type { HsmPlan } from './load-contract.ts';
 import { runLoad } from './load-process.ts';
 import { Meter } from './meter.ts';

@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { assertDefined } from '../src/core/ids.ts';
+import { assertDefined } from '../src/base/ids.ts';
 import { bucketFlags, startLockholmStore } from '../test/support/buckets.ts';
 import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';

@@ -9,7 +9,7 @@ import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { createSealFile } from '../src/engine/seal/file.ts';
+import { createSealFile } from '../src/keys/seal/file/file.ts';
 import { createRootKey } from '../test/support/nodes.ts';
 import { startPostgres } from '../test/support/postgres.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';

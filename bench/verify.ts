@@ -3,16 +3,16 @@
  * Usage: npm run bench:verify -- [ENTRIES]. Fails if a million entries need 30 s, or if the command needs 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
-import { HistoryFile } from '../src/log/history/history-file.ts';
-import { bundlesInFolder } from '../src/log/tree/bundle-store.ts';
-import { Leaves } from '../src/log/tree/leaves.ts';
-import { readRecord } from '../src/log/tree/stored-tree.ts';
-import { Tiles } from '../src/log/tree/tiles.ts';
-import { ServerTree } from '../src/log/tree/tree.ts';
-import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
-import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
-import { openRows } from '../src/platform/database/rows.ts';
-import { ACCOUNT, REGION, startLoneNode } from '../test/operator/node.ts';
+import { HistoryFile } from '../src/server/log/history/history-file.ts';
+import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
+import { Leaves } from '../src/server/log/tree/leaves.ts';
+import { readRecord } from '../src/server/log/tree/stored-tree.ts';
+import { Tiles } from '../src/server/log/tree/tiles.ts';
+import { ServerTree } from '../src/server/log/tree/tree.ts';
+import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
+import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
+import { openRows } from '../src/server/platform/database/rows.ts';
+import { ACCOUNT, REGION, startLoneNode } from '../test/server/operator/node.ts';
 
 const BATCH = 2000;
 const PUBLISH_EVERY = 25;

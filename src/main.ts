@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 /** The entry point of the `lockholm` command. */
 import type { Command } from 'commander';
+import { findUntrustedPart } from './base/files/trusted-path.ts';
+import { assertDefined } from './base/ids.ts';
 import type { BackupSettings } from './cli/backup/bucket.ts';
 import { type Register, registerCommands } from './cli/command-tree.ts';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
@@ -9,11 +11,9 @@ import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/pr
 import type { ServeFlag } from './cli/serve.ts';
 import { asUsageError, findSettingsFile } from './cli/settings-file.ts';
 import { addVersionFlag, registerVersion } from './cli/version.ts';
-import { assertDefined } from './core/ids.ts';
-import { findUntrustedPart } from './core/trusted-path.ts';
-import { backupBucket } from './settings/backup.ts';
-import { loadSettings, type SettingRow, type Settings } from './settings/settings.ts';
-import { IN_MEMORY, settingRows } from './settings/table.ts';
+import { backupBucket } from './server/settings/backup.ts';
+import { loadSettings, type SettingRow, type Settings } from './server/settings/settings.ts';
+import { IN_MEMORY, settingRows } from './server/settings/table.ts';
 
 const { argv, env } = process;
 // Node would open its debugger at this signal, on a port that is open to every user of the machine.
@@ -36,7 +36,7 @@ function serverSettingsFor(flags: Flags): Settings {
 const readSettings = (flags: Flags): Settings =>
   asUsageError(() => loadSettings({ flags, env, cwd: process.cwd() }));
 const startProblems = async (settings: Settings): Promise<readonly string[]> =>
-  (await import('./server/check.ts')).findStartProblems(settings);
+  (await import('./server/supervisor/check.ts')).findStartProblems(settings);
 const isFlag = (row: SettingRow): row is SettingRow & ServeFlag => row.takes !== undefined;
 const flags = settingRows.filter(isFlag);
 
@@ -44,7 +44,7 @@ const backupSettings: BackupSettings = {
   flags,
   seal: (given) => settingsFor(given).seal,
   requireSealOpens: async (given, point, findShares) =>
-    (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(
+    (await import('./keys/seal/restore-check.ts')).requireSealOpens(
       serverSettingsFor(given),
       point,
       findShares,
@@ -52,7 +52,7 @@ const backupSettings: BackupSettings = {
   store: settingsFor,
   bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
   key: async (given, findShares) =>
-    (await import('./seal/supervisor/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
+    (await import('./keys/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
 };
 
 const commands = new Map<string, Register>([
@@ -64,11 +64,11 @@ const commands = new Map<string, Register>([
         flags,
         check: (given) => startProblems(serverSettingsFor(given)),
         async start(given) {
-          const { serve } = await import('./server/serve.ts');
+          const { serve } = await import('./server/supervisor/serve.ts');
           const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
           if (settings.data !== IN_MEMORY) return serve(settings, () => serverSettingsFor(given), file);
-          const { inTemporaryFolder } = await import('./server/temporary-data.ts');
+          const { inTemporaryFolder } = await import('./server/supervisor/temporary-data.ts');
           return inTemporaryFolder((data) => {
             const read = () => serverSettingsFor({ ...given, data });
             return serve(read(), read, file);
@@ -84,11 +84,11 @@ const commands = new Map<string, Register>([
       registerHsmHost(program, {
         flags,
         async inspect(given) {
-          const { inspectHostFolder } = await import('./server/serve-hsms.ts');
+          const { inspectHostFolder } = await import('./server/supervisor/serve-hsms.ts');
           return inspectHostFolder(readSettings(given).data);
         },
         async start(given, backupTarget) {
-          const { serveHsms } = await import('./server/serve-hsms.ts');
+          const { serveHsms } = await import('./server/supervisor/serve-hsms.ts');
           // A lockholm.yaml in this folder is a server's, so the host reads only a file that is named.
           return serveHsms(readSettings(given), backupTarget);
         },
@@ -100,7 +100,8 @@ const commands = new Map<string, Register>([
     async (program) =>
       (await import('./cli/volume-host.ts')).registerVolumeHost(program, {
         flags,
-        start: async (given) => (await import('./server/serve-volumes.ts')).serveVolumes(readSettings(given)),
+        start: async (given) =>
+          (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
       }),
   ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
@@ -112,7 +113,7 @@ const commands = new Map<string, Register>([
         settings: settingsFor,
         startProblems,
         async describeSeal(settings) {
-          const { ServerSeal } = await import('./seal/supervisor/server-seal.ts');
+          const { ServerSeal } = await import('./keys/seal/server-seal.ts');
           return new ServerSeal(settings.seal, () => settings).describe();
         },
       }),
@@ -142,7 +143,7 @@ const commands = new Map<string, Register>([
     async (program) =>
       (await import('./cli/seal.ts')).registerSeal(program, async (given) => {
         const settings = serverSettingsFor(given);
-        await (await import('./seal/supervisor/create.ts')).createSeal(settings);
+        await (await import('./keys/seal/create.ts')).createSeal(settings);
         return settings.seal;
       }),
   ],

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
-const migrations = ['sqlite', 'postgres'].map((store) => join('platform', 'database', store, 'migrations'));
+const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
 
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.

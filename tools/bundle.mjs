@@ -5,7 +5,7 @@
  */
 import { basename } from 'node:path';
 import { rolldown } from 'rolldown';
-import { programs } from '../src/core/program-file.ts';
+import { programs } from '../src/base/program-file.ts';
 import { inRoot } from './project.mjs';
 
 const [dir, frontModule, sourcemap] = process.argv.slice(2);
@@ -13,7 +13,7 @@ const [dir, frontModule, sourcemap] = process.argv.slice(2);
 const addToFront = {
   name: 'add-to-front',
   transform: {
-    filter: { id: /src\/server\/front\.ts$/ },
+    filter: { id: /src\/server\/front\/main\.ts$/ },
     handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(frontModule)};` }),
   },
 };
@@ -62,7 +62,7 @@ const bundle = async (names, codeSplitting) => {
 };
 
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
-const sandboxed = ['engine/main', 'hsm/main'];
+const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
 const others = programs.filter((program) => !sandboxed.includes(program));
 await bundle(['main', ...others], { groups: [{ name: 'program-file', test: /program-file/ }] });
 for (const program of sandboxed) await bundle([program], false);

@@ -18,12 +18,13 @@ const filesIn = (folder) =>
 const digestOf = (files) =>
   files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
 
-/** The console imports the shapes and a few helpers from src/core/. */
+/** The console imports the shapes and a few helpers from src/base/, and the words of src/custody/. */
 const sourceDigest = () =>
   digestOf([
     ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),
     ...filesIn(inConsole('src')).sort(),
-    ...filesIn(inRoot('src', 'core')).sort(),
+    ...filesIn(inRoot('src/base')).sort(),
+    ...filesIn(inRoot('src/custody')).sort(),
   ]);
 
 const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import { settingRows } from '../src/settings/table.ts';
+import { settingRows } from '../src/server/settings/table.ts';
 
 const chart = join(import.meta.dirname, '..', 'packaging', 'helm', 'lockholm');
 const defaults: Record<string, unknown> = parse(readFileSync(join(chart, 'values.yaml'), 'utf8'));

@@ -5,8 +5,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Help, type Option } from 'commander';
-import { assertDefined } from '../src/core/ids.ts';
-import { settingRows } from '../src/settings/table.ts';
+import { assertDefined } from '../src/base/ids.ts';
+import { settingRows } from '../src/server/settings/table.ts';
 import { table, toMarkdown } from './help-markdown.ts';
 
 // The entry runs when it is imported. With this flag it registers every command, and runs none.

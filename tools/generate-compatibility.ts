@@ -5,19 +5,19 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type KeySpecRow, keySpecs } from '../src/core/key-specs.ts';
-import * as cloudHsm from '../src/core/shapes/cloudhsmv2.ts';
-import { metadata, operations } from '../src/core/shapes/kms.ts';
-import type { OperationModel } from '../src/core/shapes/operation-model.ts';
-import { metadata as tagging } from '../src/core/shapes/resourcegroupstaggingapi.ts';
-import type { ServiceDefinition } from '../src/platform/service/definition.ts';
-import { cloudHsmService } from '../src/services/cloudhsm/index.ts';
-import { services } from '../src/services/index.ts';
-import { kmsService } from '../src/services/kms/index.ts';
-import { wrappingAlgorithms, wrappingKeySpecs } from '../src/services/kms/rules/import.ts';
-import type { S3Operation } from '../src/services/s3/operation.ts';
-import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
-import { refusedSettings } from '../src/services/s3/operations/refused-settings.ts';
+import { type KeySpecRow, keySpecs } from '../src/base/aws/key-specs.ts';
+import * as cloudHsm from '../src/base/aws/shapes/cloudhsmv2.ts';
+import { metadata, operations } from '../src/base/aws/shapes/kms.ts';
+import type { OperationModel } from '../src/base/aws/shapes/operation-model.ts';
+import { metadata as tagging } from '../src/base/aws/shapes/resourcegroupstaggingapi.ts';
+import type { ServiceDefinition } from '../src/server/platform/service/definition.ts';
+import { cloudHsmService } from '../src/server/services/cloudhsm/index.ts';
+import { services } from '../src/server/services/index.ts';
+import { kmsService } from '../src/server/services/kms/index.ts';
+import { wrappingAlgorithms, wrappingKeySpecs } from '../src/server/services/kms/rules/import.ts';
+import type { S3Operation } from '../src/server/services/s3/operation.ts';
+import { operationTable as s3Operations } from '../src/server/services/s3/operation-table.ts';
+import { refusedSettings } from '../src/server/services/s3/operations/refused-settings.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 import { type TestedTool, testedTools } from './tested-tools.ts';
 

@@ -3,8 +3,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { allProblems } from '../src/operator/subsystems.ts';
-import type { ProblemText } from '../src/platform/service/problems.ts';
+import { allProblems } from '../src/server/operator/subsystems.ts';
+import type { ProblemText } from '../src/server/platform/service/problems.ts';
 
 const sumRate = (series: string, by: string, range = '$__rate_interval') =>
   `sum by (${by}) (rate(${series}[${range}]))`;

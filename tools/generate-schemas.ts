@@ -2,9 +2,9 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { factsSchema } from '../src/custody/facts-file.ts';
-import { reportSchema } from '../src/custody/report/schema.ts';
-import { initSchema } from '../src/operator/init/schema.ts';
-import { decisionCaseSchema } from '../src/platform/auth/policy/decision-case.ts';
+import { reportSchema } from '../src/server/custody/report/schema.ts';
+import { initSchema } from '../src/server/operator/init/schema.ts';
+import { decisionCaseSchema } from '../src/server/platform/auth/decision-case.ts';
 
 const folder = join(import.meta.dirname, '..', 'schemas');
 mkdirSync(folder, { recursive: true });

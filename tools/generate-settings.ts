@@ -1,8 +1,8 @@
 /** Writes docs/reference/settings.md from the table of settings. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SettingRow } from '../src/settings/row.ts';
-import { settingRows } from '../src/settings/table.ts';
+import type { SettingRow } from '../src/server/settings/row.ts';
+import { settingRows } from '../src/server/settings/table.ts';
 import { table, toMarkdown } from './help-markdown.ts';
 
 function cellsOf(row: SettingRow): readonly string[] {

@@ -1,9 +1,9 @@
 /**
- * Writes src/core/shapes/<service>.ts from each service model in tools/models (the JSON form of botocore):
+ * Writes src/base/aws/shapes/<service>.ts from each service model in tools/models (the JSON form of botocore):
  *   node tools/generate-shapes.ts
- * Each operation gets the types of its input and output and their shapes as data (src/core/shape.ts), in the
+ * Each operation gets the types of its input and output and their shapes as data (src/base/aws/shape.ts), in the
  * model's order, which is the order of validation errors. Blobs are Uint8Array and timestamps are milliseconds
- * since the epoch; src/platform/api/json/ converts both.
+ * since the epoch; src/server/platform/api/json/ converts both.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -156,7 +156,7 @@ class Generator {
     if (shape.type === 'map') return `Readonly<Record<string, ${this.#reference(refOf(shape.value))}>>`;
     const type = typeScriptTypes[shape.type];
     if (type === undefined)
-      throw new Error(`shape ${name} has the type ${shape.type}, which platform/api/ cannot read`);
+      throw new Error(`shape ${name} has the type ${shape.type}, which server/platform/api/ cannot read`);
     return type;
   }
 
@@ -252,7 +252,7 @@ function shapeLiteral(shape: ModelShape, constantOf: (ref: Ref) => string, isEc2
 /** Returns the TypeScript source for a model, formatted by Biome. */
 export function generateShapes(model: ServiceModel): string {
   const biome = join(ROOT, 'node_modules/.bin/biome');
-  const formatted = spawnSync(biome, ['format', '--stdin-file-path=src/core/shapes/generated.ts'], {
+  const formatted = spawnSync(biome, ['format', '--stdin-file-path=src/base/aws/shapes/generated.ts'], {
     cwd: ROOT,
     input: new Generator(model).source(),
     encoding: 'utf8',
@@ -265,7 +265,7 @@ export function generateShapes(model: ServiceModel): string {
 export function serviceModels(): { readonly path: string; readonly model: ServiceModel }[] {
   const files = readdirSync(MODELS).filter((file) => file.endsWith('.json'));
   return files.sort().map((file) => ({
-    path: join(ROOT, 'src/core/shapes', `${basename(file, '.json')}.ts`),
+    path: join(ROOT, 'src/base/aws/shapes', `${basename(file, '.json')}.ts`),
     model: JSON.parse(readFileSync(join(MODELS, file), 'utf8')) as ServiceModel,
   }));
 }

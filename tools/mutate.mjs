@@ -23,7 +23,7 @@ function readSources(folders) {
   const paths = folders.flatMap((folder) => {
     const found = all.filter((path) => isWithin(path, relative(root, folder)));
     if (found.length === 0)
-      throw new Failure(`${folder} has no source. Name a folder or file such as src/seal.`);
+      throw new Failure(`${folder} has no source. Name a folder or file such as src/server/seal.`);
     return found;
   });
   return [...new Set(paths)].map((path) => [path, textOf(path)]);

@@ -11,10 +11,11 @@ import { skipWithout } from '../test/support/programs.ts';
 
 /** Tests in these files that cannot run on nodes are skipped, with their reason: test/support/one-server.ts. */
 const API_TESTS = [
-  'test/{auth,clients,cloudhsm,ebs,ec2,key-stores,kms,s3,services,xks}/*.test.ts',
-  'test/audit/tenant-*.system.test.ts',
-  'test/custody/tenant.system.test.ts',
-  'test/database/races.test.ts',
+  'test/{server/platform/auth,system/clients}/*.test.ts',
+  'test/server/services/**/*.test.ts',
+  'test/{server/platform/audit,verify}/tenant-*.system.test.ts',
+  'test/server/custody/tenant.system.test.ts',
+  'test/server/platform/database/races.test.ts',
 ];
 
 const missing = skipWithout('postgres');

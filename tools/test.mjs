@@ -3,7 +3,7 @@
  *   npm test                            the tests that need only Node
  *   npm run test:system                 the system tests, `*.system.test.ts`
  *   npm run test:platforms              the image, the chart and the units, `*.platform.test.ts`
- *   npm test -- 'test/kms/*.test.ts'    the named files, of any tier
+ *   npm test -- 'test/server/services/kms/*.test.ts'    the named files, of any tier
  * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */
 import { existsSync } from 'node:fs';

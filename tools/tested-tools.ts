@@ -13,7 +13,7 @@ export const testedTools: readonly TestedTool[] = [
     name: 'AWS CLI',
     version: '1.46.3',
     ran: 'the life of a KMS key',
-    test: 'test/clients/aws-command.system.test.ts',
+    test: 'test/system/clients/aws-command.system.test.ts',
   },
   {
     name: 'AWS CLI',
@@ -24,13 +24,13 @@ export const testedTools: readonly TestedTool[] = [
     name: 'AWS Encryption SDK for Python',
     version: '4.0.7',
     ran: 'encrypt and decrypt under KMS keys',
-    test: 'test/clients/encryption-sdk.system.test.ts',
+    test: 'test/system/clients/encryption-sdk.system.test.ts',
   },
   {
     name: 'AWS SDK for JavaScript',
     version: '3.1164.0',
     ran: 'KMS',
-    test: 'test/clients/javascript.test.ts',
+    test: 'test/system/clients/javascript.test.ts',
   },
   {
     name: 'aws-encryption-provider',
@@ -46,7 +46,7 @@ export const testedTools: readonly TestedTool[] = [
     name: 'boto3',
     version: '1.44.8',
     ran: 'IAM and STS, with KMS and S3 under policies',
-    test: 'test/clients/iam.system.test.ts',
+    test: 'test/server/services/iam/iam.system.test.ts',
   },
   {
     name: 'deltalake',
@@ -82,13 +82,13 @@ export const testedTools: readonly TestedTool[] = [
     name: 'qemu-img, nbdcopy, nbdfuse, fio',
     version: 'those of Debian 12',
     ran: 'copy, compare, verify and mount [a volume](../use/volumes.md)',
-    test: 'test/ec2/connect.system.test.ts',
+    test: 'test/server/services/ec2/connect.system.test.ts',
   },
   {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
     ran: 'apply, plan, update and destroy of [two examples](../../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
-    test: 'test/examples/terraform.system.test.ts',
+    test: 'test/system/examples/terraform.system.test.ts',
   },
   {
     name: 'terraform-aws-modules/kms',

@@ -3,7 +3,7 @@
  * request, and the slowest of them counts as that request's latency.
  */
 
-import type { MaybePromise } from '../../src/core/maybe-promise.ts';
+import type { MaybePromise } from '../../src/base/scheduling/maybe-promise.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
 import { peakMib } from '../cpu.ts';
 import { type HostileCall, hostileCalls, senderOf } from '../hostile-calls.ts';

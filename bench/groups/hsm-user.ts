@@ -1,6 +1,6 @@
 /** Setup shared by the groups that need an HSM cluster. */
 import { join } from 'node:path';
-import { userRoles } from '../../src/hsm/protocol/values.ts';
+import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { HsmUser } from '../../test/support/cloudhsm.ts';
 import { lockholm } from '../contenders/lockholm.ts';
 import type { Server } from '../server.ts';

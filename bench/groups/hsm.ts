@@ -1,4 +1,4 @@
-import { keyUsages } from '../../src/hsm/protocol/values.ts';
+import { keyUsages } from '../../src/keys/hsm/protocol/values.ts';
 import { HSM_PORT } from '../../test/support/cloudhsm.ts';
 import type { HsmPlan, SoftHsmPlan } from '../load-contract.ts';
 import { measureTurn, spanOf } from '../measure.ts';

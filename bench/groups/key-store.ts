@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEVICE_TAG } from '../../src/core/device-tag.ts';
-import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
+import { DEVICE_TAG } from '../../src/base/aws/device-tag.ts';
+import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
 import type { HsmUser } from '../../test/support/cloudhsm.ts';
 import { createToken, type TestToken } from '../../test/support/tokens.ts';
 import { credentialsIn } from '../contenders/lockholm.ts';

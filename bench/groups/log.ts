@@ -1,11 +1,11 @@
 /** The index by account, in this process. The tenant's events are spread evenly, so that each is in a block of its own. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createHistogram } from 'node:perf_hooks';
-import { FIRST_ACCOUNT, HOME_REGION } from '../../src/core/ids.ts';
-import { recordOf } from '../../src/platform/audit/cloudtrail.ts';
-import { createEncoder } from '../../src/platform/audit/event.ts';
-import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
-import { LogSearch } from '../../src/services/cloudtrail/search.ts';
+import { FIRST_ACCOUNT, HOME_REGION } from '../../src/base/ids.ts';
+import { recordOf } from '../../src/server/platform/audit/cloudtrail.ts';
+import { createEncoder } from '../../src/server/platform/audit/event.ts';
+import { lockholmEvent } from '../../src/server/platform/audit/lockholm-event.ts';
+import { LogSearch } from '../../src/server/services/cloudtrail/search.ts';
 import { openJournal } from '../../test/support/journal.ts';
 import type { OperationName } from '../options.ts';
 import { benchPath } from '../paths.ts';

@@ -1,11 +1,11 @@
 /** Policy decisions, measured without a server. The yardstick is the set of policies in a typical KMS call. */
 
-import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
-import { StepBudget } from '../../src/core/step-budget.ts';
-import { callerByArn } from '../../src/platform/auth/policy/caller.ts';
-import { type CompiledPolicy, compilePolicy } from '../../src/platform/auth/policy/compile.ts';
-import { decide, type Policies } from '../../src/platform/auth/policy/decide.ts';
-import { readPolicy } from '../../src/platform/auth/policy/document.ts';
+import { assertDefined, parseAccountId } from '../../src/base/ids.ts';
+import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
+import { callerByArn } from '../../src/policy/caller.ts';
+import { type CompiledPolicy, compilePolicy } from '../../src/policy/compile.ts';
+import { decide, type Policies } from '../../src/policy/decide.ts';
+import { readPolicy } from '../../src/policy/document.ts';
 import type { Measurement } from '../measure.ts';
 import type { Group, Subject } from './group.ts';
 

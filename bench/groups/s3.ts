@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assertDefined } from '../../src/core/ids.ts';
+import { assertDefined } from '../../src/base/ids.ts';
 import { runToEnd } from '../child.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';

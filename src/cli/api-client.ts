@@ -2,12 +2,12 @@
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import aws4 from 'aws4';
-import { messageOf } from '../core/errors.ts';
-import type { InputOf, Model, NameIn, OutputOf } from '../core/shapes/operation-model.ts';
-import { compileDecoder } from '../platform/api/json/decode.ts';
-import { compileEncoder } from '../platform/api/json/encode.ts';
-import { parseXml, type XmlNode } from '../platform/api/rest-xml/xml.ts';
-import { parseXmlError, type S3Query, s3Path } from '../platform/bucket/s3-wire.ts';
+import type { InputOf, Model, NameIn, OutputOf } from '../base/aws/shapes/operation-model.ts';
+import { messageOf } from '../base/errors.ts';
+import { compileDecoder } from '../server/platform/api/json/decode.ts';
+import { compileEncoder } from '../server/platform/api/json/encode.ts';
+import { parseXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
+import { parseXmlError, type S3Query, s3Path } from '../server/platform/bucket/s3-wire.ts';
 import { caOverrideAdvice, loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 
@@ -76,7 +76,7 @@ export class ApiClient {
     return this.#profile.endpoint;
   }
 
-  /** Calls an AWS JSON operation. `model` is a module of `core/shapes/`. Blobs are bytes, and times are milliseconds. */
+  /** Calls an AWS JSON operation. `model` is a module of `base/aws/shapes/`. Blobs are bytes, and times are milliseconds. */
   async call<M extends JsonModel, N extends NameIn<M>>(
     model: M,
     name: N,

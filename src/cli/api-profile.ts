@@ -6,9 +6,9 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { messageOf } from '../core/errors.ts';
-import { type AwsCredentials, credentialsIn, parseSection } from '../platform/bucket/aws-files.ts';
-import { readFileIfExists } from '../platform/files/durable-file.ts';
+import { messageOf } from '../base/errors.ts';
+import { readFileIfExists } from '../base/files/durable-file.ts';
+import { type AwsCredentials, credentialsIn, parseSection } from '../server/platform/bucket/aws-files.ts';
 import { Failure } from './failure.ts';
 
 export interface ProfileOptions {

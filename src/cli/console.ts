@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { Command } from 'commander';
-import { isLoopback } from '../core/loopback.ts';
-import * as model from '../core/shapes/lockholm.ts';
+import * as model from '../base/aws/shapes/lockholm.ts';
+import { isLoopback } from '../base/net/loopback.ts';
 import { ApiClient } from './api-client.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { addTaskOptions, type TaskOptions } from './task.ts';

@@ -1,9 +1,9 @@
 /** How commands and nodes reach a database in PostgreSQL. */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { messageOf } from '../core/errors.ts';
-import { StoreError } from '../platform/database/contract.ts';
-import { type PostgresAddress, parsePostgresUrl } from '../platform/database/postgres/address.ts';
+import { messageOf } from '../base/errors.ts';
+import { StoreError } from '../server/platform/database/contract.ts';
+import { type PostgresAddress, parsePostgresUrl } from '../server/platform/database/postgres/address.ts';
 import type { Flags } from './program.ts';
 
 /** Merges flags, environment and settings file. */

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { messageOf } from '../core/errors.ts';
+import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import {
   type Check,

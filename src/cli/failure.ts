@@ -1,7 +1,7 @@
 /** Errors of commands: a message that says what to do next, and an exit code. */
 import { getSystemErrorMessage, inspect } from 'node:util';
-import { messageOf } from '../core/errors.ts';
-import { printableLines } from '../core/printable.ts';
+import { messageOf } from '../base/errors.ts';
+import { printableLines } from '../base/text/printable.ts';
 
 export const EXIT_FAILURE = 1;
 export const EXIT_USAGE = 2;

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { OWN_HARDWARE } from '../core/laws.ts';
-import type { BackupTarget } from '../hsm-host/backup-target.ts';
+import { OWN_HARDWARE } from '../custody/laws.ts';
+import type { BackupTarget } from '../keys/hsm-host/backup-target.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
 import {

@@ -1,5 +1,9 @@
 /** HSM clusters and custom key stores in `lockholm status`. */
-import type { HsmStatus, ShownCluster, ShownKeyStore } from '../services/cloudhsm/operator/hsm-status.ts';
+import type {
+  HsmStatus,
+  ShownCluster,
+  ShownKeyStore,
+} from '../server/services/cloudhsm/operator/hsm-status.ts';
 import { missingKeys } from './backup/clusters.ts';
 
 /** Returns the status lines of each cluster, its HSMs and its backup. */

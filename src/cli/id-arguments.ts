@@ -1,6 +1,6 @@
 /** The names and ids that people type. The server checks ids too, but answers with a regular expression. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseAccountId } from '../core/ids.ts';
+import { parseAccountId } from '../base/ids.ts';
 import type { Target } from './command-line.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 

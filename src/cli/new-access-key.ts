@@ -2,9 +2,13 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { AccessKeySecret } from '../operator/accounts/access-key-secret.ts';
-import { configSection, credentialsSection, s3ControlSection } from '../operator/accounts/aws-files.ts';
-import { type JoinFile, onlyCertificates } from '../operator/accounts/join-file.ts';
+import type { AccessKeySecret } from '../server/operator/accounts/access-key-secret.ts';
+import {
+  configSection,
+  credentialsSection,
+  s3ControlSection,
+} from '../server/operator/accounts/aws-files.ts';
+import { type JoinFile, onlyCertificates } from '../server/operator/accounts/join-file.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, printJson, quoteForShell } from './output.ts';
 import {

@@ -2,10 +2,10 @@
 
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
-import { HELD, type Hold } from '../backup/recover/hold.ts';
-import { findOperatorSocket } from '../operator/socket.ts';
-import type { ExactInput, OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
-import { waitingFor } from '../seal/state.ts';
+import { waitingFor } from '../keys/seal/state.ts';
+import { HELD, type Hold } from '../server/backup/recover/hold.ts';
+import { findOperatorSocket } from '../server/operator/socket.ts';
+import type { ExactInput, OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
 import { Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
 

@@ -1,5 +1,5 @@
 /** Standard output of commands. All text is made printable. */
-import { printable, printableJson, printableLines } from '../core/printable.ts';
+import { printable, printableJson, printableLines } from '../base/text/printable.ts';
 import { textTable } from './text-layout.ts';
 
 /** Prints text and a line feed. Line breaks in the text are preserved. */
@@ -29,4 +29,4 @@ export function printTable(head: readonly string[], rows: readonly (readonly str
   for (const line of textTable([head, ...rows], Number.POSITIVE_INFINITY, 0)) print(line);
 }
 
-export { quoteForShell } from '../core/printable.ts';
+export { quoteForShell } from '../base/text/printable.ts';

@@ -3,13 +3,13 @@
  */
 import { access, constants, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { readFileIfExists } from '../base/files/durable-file.ts';
 import {
   credentialsSection,
   hasProfile,
   isProfileName,
   type ProfileKey,
-} from '../operator/accounts/aws-files.ts';
-import { readFileIfExists } from '../platform/files/durable-file.ts';
+} from '../server/operator/accounts/aws-files.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
 

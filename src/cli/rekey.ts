@@ -1,9 +1,9 @@
 /** `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { BackupDescription } from '../backup/operations/describe-backup.ts';
-import * as kms from '../core/shapes/kms.ts';
-import { isBucketUrl } from '../platform/bucket/settings.ts';
+import * as kms from '../base/aws/shapes/kms.ts';
+import type { BackupDescription } from '../server/backup/operations/describe-backup.ts';
+import { isBucketUrl } from '../server/platform/bucket/settings.ts';
 import { ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
 import { withTarget } from './command-line.ts';

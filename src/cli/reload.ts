@@ -1,6 +1,6 @@
 import { realpath } from 'node:fs/promises';
 import type { Command } from 'commander';
-import type { ReloadedSettings } from '../operator/operations/reload-settings.ts';
+import type { ReloadedSettings } from '../server/operator/operations/reload-settings.ts';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { print, printJson } from './output.ts';

@@ -1,12 +1,12 @@
 import { type Command, Option } from 'commander';
-import type { SignedFile } from '../operator/custodians/documents.ts';
+import { isoTime } from '../base/aws/operator-shapes.ts';
 import {
   type ApprovedAction,
   isReviewOverdue,
   needsReview,
   type Review,
-} from '../platform/service/custodians/actions.ts';
-import { isoTime } from '../platform/service/operator/shapes.ts';
+} from '../server/platform/service/custodians/actions.ts';
+import type { SignedFile } from '../verify/approvals/documents.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';
 import { fetchCustodians } from './custodians/show.ts';

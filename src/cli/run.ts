@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { parseSignedFile, type SignedFile } from '../operator/custodians/documents.ts';
-import { needsReview } from '../platform/service/custodians/actions.ts';
-import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
+import { needsReview } from '../server/platform/service/custodians/actions.ts';
+import type { OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
+import { parseSignedFile, type SignedFile } from '../verify/approvals/documents.ts';
 import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
 import { HSM_HOST_GIVEN_UP } from './hsm/give-up.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import { cloneExports } from '../core/clone-exports.ts';
+import { cloneExports } from '../base/processes/clone-exports.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
@@ -168,7 +168,7 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
   const [{ ApiClient }, { loadProfile }, model] = await Promise.all([
     import('./api-client.ts'),
     import('./api-profile.ts'),
-    import('../core/shapes/lockholm.ts'),
+    import('../base/aws/shapes/lockholm.ts'),
   ]);
   const files = {
     AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),

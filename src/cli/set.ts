@@ -1,8 +1,8 @@
 import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { didYouMean } from '../core/did-you-mean.ts';
-import { loadSettings } from '../settings/settings.ts';
-import { settingRows } from '../settings/table.ts';
+import { didYouMean } from '../base/text/did-you-mean.ts';
+import { loadSettings } from '../server/settings/settings.ts';
+import { settingRows } from '../server/settings/table.ts';
 import { DeclarationsFile } from './custody/declarations-file.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { filesBeside } from './init/layout.ts';

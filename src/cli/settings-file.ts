@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { SettingsError } from '../settings/problems.ts';
+import { SettingsError } from '../server/settings/problems.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
 export const DEFAULT_FILE = 'lockholm.yaml';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { DAY_MS } from '../core/clock.ts';
-import type { Status } from '../operator/operations/get-status.ts';
-import { serverProblems } from '../operator/problems.ts';
-import { DATABASE_SILENT } from '../platform/database/catch-up.ts';
-import { lockholmVersion } from '../platform/files/version.ts';
+import { DAY_MS } from '../base/clock.ts';
+import { lockholmVersion } from '../base/files/version.ts';
+import type { Status } from '../server/operator/operations/get-status.ts';
+import { serverProblems } from '../server/operator/problems.ts';
+import { DATABASE_SILENT } from '../server/platform/database/catch-up.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';

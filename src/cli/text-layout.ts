@@ -1,5 +1,5 @@
 /** Formats tables and paragraphs to fit the terminal. Long cells wrap. */
-import { printable } from '../core/printable.ts';
+import { printable } from '../base/text/printable.ts';
 import { wrapLines } from './line-wrap.ts';
 
 const GAP = 2;

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { decryptWithIdentities } from '../core/age.ts';
-import { NOT_A_SHARE, SHARE_LINE } from '../core/share-line.ts';
-import { findUntrustedPart } from '../core/trusted-path.ts';
-import { findOperatorSocket } from '../operator/socket.ts';
-import { missingShares, type SealState, waitingFor } from '../seal/state.ts';
+import { decryptWithIdentities } from '../base/crypto/age.ts';
+import { NOT_A_SHARE, SHARE_LINE } from '../base/crypto/share-line.ts';
+import { findUntrustedPart } from '../base/files/trusted-path.ts';
+import { missingShares, type SealState, waitingFor } from '../keys/seal/state.ts';
+import { findOperatorSocket } from '../server/operator/socket.ts';
 import { readText } from './custodians/files.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';

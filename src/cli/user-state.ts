@@ -2,7 +2,7 @@
 import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../platform/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../base/files/durable-file.ts';
 import { Failure } from './failure.ts';
 
 /** XDG Base Directory Specification, "XDG_STATE_HOME". */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { lockholmVersion } from '../platform/files/version.ts';
+import { lockholmVersion } from '../base/files/version.ts';
 import { print, printJson } from './output.ts';
 
 const versionLine = (): string => `lockholm ${lockholmVersion()}, node ${process.versions.node}`;

@@ -3,9 +3,9 @@ import { get as httpsGet } from 'node:https';
 import { resolve as resolvePath } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
-import { messageOf } from '../core/errors.ts';
-import { retry } from '../core/retry.ts';
-import { addressText } from '../hsm/client/address.ts';
+import { messageOf } from '../base/errors.ts';
+import { retry } from '../base/scheduling/retry.ts';
+import { addressText } from '../keys/hsm/client/address.ts';
 import {
   addProfileOptions,
   caOverrideAdvice,

@@ -1,9 +1,9 @@
 /** Why an answer is "Not known", and the one fact or step that would settle it. */
 
-import { ANYBODY, OBJECT_KEY, UNENCRYPTED } from './collect/names.ts';
 import type { FactOf } from './facts.ts';
 import { exposuresToFormerParties } from './former-parties.ts';
 import type { Judged } from './judge.ts';
+import { ANYBODY, OBJECT_KEY, UNENCRYPTED } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
 /** `because` continues a sentence that begins with the party's name. `settle` is a sentence in the imperative. */

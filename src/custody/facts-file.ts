@@ -1,6 +1,6 @@
 /** Parses a JSON file of facts, and defines its JSON schema (draft 2020-12). */
 import Type, { type TProperties, type TSchema } from 'typebox';
-import { schemaProblems } from '../core/schema.ts';
+import { schemaProblems } from '../base/text/schema.ts';
 import { type Basis, type Facts, vocabulary } from './facts.ts';
 
 /** A facts file is malformed. The message names the invalid field. */

@@ -4,10 +4,10 @@
  */
 
 import type { Actor } from './actors.ts';
-import { OBJECT_KEY, SEAL, UNENCRYPTED } from './collect/names.ts';
 import { coversAny } from './evaluate/coalition.ts';
 import type { FactName, FactOf } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
+import { OBJECT_KEY, SEAL, UNENCRYPTED } from './names.ts';
 import { has, reach } from './rules/clause.ts';
 
 type Each = <Name extends FactName>(name: Name) => readonly FactOf<Name>[];

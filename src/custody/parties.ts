@@ -1,7 +1,7 @@
 /** Classifies parties by owner and role, and finds those that are interchangeable. */
 
-import { isApprovable } from './collect/names.ts';
 import { type Fact, type FactOf, OPERATOR, TENANT, vocabulary } from './facts.ts';
+import { isApprovable } from './names.ts';
 import type { World } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 

@@ -2,13 +2,13 @@
 
 import type { Actor } from './actors.ts';
 import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
-import { OBJECT_KEY } from './collect/names.ts';
 import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { keptSecrets } from './former-parties.ts';
 import { goal, type Judged, materialsOf, type Question, type Subject } from './judge.ts';
+import { OBJECT_KEY } from './names.ts';
 import { type Clause, has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';

@@ -3,10 +3,10 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { lockholmVersion } from '../../src/base/files/version.ts';
 import { requireNode } from '../../src/cli/program.ts';
-import { DAY_MS } from '../../src/core/clock.ts';
-import { lockholmVersion } from '../../src/platform/files/version.ts';
-import { schedule } from '../../src/platform/jobs/job-runner.ts';
+import { schedule } from '../../src/server/platform/jobs/job-runner.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 

@@ -1,10 +1,14 @@
 /** `lockholm hsm` against an impostor that has a certificate from the customer's CA but is not in the cluster. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
-import { certificateFingerprint, keyFingerprintOf, parseCertificate } from '../../src/hsm/protocol/chain.ts';
-import type { ClusterEntry } from '../../src/services/cloudhsm/directory.ts';
-import { listHsmClusters } from '../../src/services/cloudhsm/operator/list-hsm-clusters.ts';
+import { assertDefined, parseAccountId } from '../../src/base/ids.ts';
+import {
+  certificateFingerprint,
+  keyFingerprintOf,
+  parseCertificate,
+} from '../../src/keys/hsm/protocol/chain.ts';
+import type { ClusterEntry } from '../../src/server/services/cloudhsm/directory.ts';
+import { listHsmClusters } from '../../src/server/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';

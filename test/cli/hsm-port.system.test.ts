@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { clientEnvironment } from '../clients/environment.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
 
 await requirePrograms('bash');
 

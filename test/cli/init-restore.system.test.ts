@@ -1,4 +1,4 @@
-/** Bad input and interruptions of `lockholm init --restore`. test/platforms/lost-machines.platform.test.ts loses real machines. */
+/** Bad input and interruptions of `lockholm init --restore`. test/system/platforms/lost-machines.platform.test.ts loses real machines. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { createSealFile } from '../../src/engine/seal/file.ts';
+import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { lockholm } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';

@@ -1,4 +1,4 @@
-/** `lockholm init` up to its first write, and the checks of `doctor`. test/platforms/production.platform.test.ts has a whole run. */
+/** `lockholm init` up to its first write, and the checks of `doctor`. test/system/platforms/production.platform.test.ts has a whole run. */
 import '../support/separate-disks.ts';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -19,8 +19,8 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import type { Command } from 'commander';
-import { recordDrill } from '../../src/backup/drill-record.ts';
-import { initRepository } from '../../src/backup/repository/folder.ts';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { createFileDurably } from '../../src/base/files/durable-file.ts';
 import { type Checkup, examine } from '../../src/cli/doctor/check.ts';
 import { runChecks } from '../../src/cli/doctor.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
@@ -30,13 +30,13 @@ import { commandsForNewFolders, unitText } from '../../src/cli/init/service.ts';
 import { registerInit } from '../../src/cli/init.ts';
 import { addServerOptions, resolveDataFolders } from '../../src/cli/program.ts';
 import { registerSet } from '../../src/cli/set.ts';
-import { DAY_MS } from '../../src/core/clock.ts';
-import { createSealFile } from '../../src/engine/seal/file.ts';
-import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
-import { createFileDurably } from '../../src/platform/files/durable-file.ts';
-import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
-import { findStartProblems } from '../../src/server/check.ts';
-import { loadSettings } from '../../src/settings/settings.ts';
+import { createSealFile } from '../../src/keys/seal/file/file.ts';
+import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
+import { recordDrill } from '../../src/server/backup/drill-record.ts';
+import { initRepository } from '../../src/server/backup/repository/folder.ts';
+import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { loadSettings } from '../../src/server/settings/settings.ts';
+import { findStartProblems } from '../../src/server/supervisor/check.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
 

@@ -8,9 +8,9 @@ import { loadProfile } from '../../src/cli/api-profile.ts';
 import { registerRemoveStatement } from '../../src/cli/policy/remove-statement.ts';
 import { rekeyObject } from '../../src/cli/rekey/copy.ts';
 import { registerRekey } from '../../src/cli/rekey.ts';
-import { kmsClient, readCredentials } from '../clients/environment.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';
+import { kmsClient, readCredentials } from '../system/clients/environment.ts';
 
 const server = await startServer();
 after(() => server.stop());

@@ -8,17 +8,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
+import * as cloudhsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../src/base/aws/shapes/kms.ts';
+import { pemOfSpki } from '../../src/base/crypto/public-key.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { awaitCluster } from '../../src/cli/key-store/cluster.ts';
 import { requireStore } from '../../src/cli/key-store/store.ts';
-import { pemOfSpki } from '../../src/core/public-key.ts';
-import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
-import * as kms from '../../src/core/shapes/kms.ts';
-import { clientEnvironment } from '../clients/environment.ts';
 import { lockholmFunction, runShell, shellBlocks, shellScript } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
 
 await requirePrograms('python-clients', 'bash', 'openssl');
 

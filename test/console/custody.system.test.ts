@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../server/operator/node.ts';
 import { policyOf } from '../support/any-service.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';

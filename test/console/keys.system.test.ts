@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Page } from 'playwright-core';
-import type { KeyMetadata } from '../../src/core/shapes/kms.ts';
+import type { KeyMetadata } from '../../src/base/aws/shapes/kms.ts';
 import { apiOf, checkPage, goTo, signIn, startConsole } from '../support/console.ts';
 import {
   button,

@@ -5,8 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
-import type { LogEvent } from '../../src/core/shapes/lockholm.ts';
-import { eventBytes, readFiles } from '../chaos/files.ts';
+import type { LogEvent } from '../../src/base/aws/shapes/lockholm.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
   apiOf,
@@ -17,6 +16,7 @@ import {
   rootCredentials,
 } from '../support/console.ts';
 import { startServer } from '../support/server.ts';
+import { eventBytes, readFiles } from '../system/chaos/files.ts';
 
 const args = ['--console-listen', '127.0.0.1:0', '--log-level', 'debug'];
 const first = await startServer({ args });

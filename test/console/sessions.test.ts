@@ -1,12 +1,12 @@
 /** The limits of sign-in links that need a clock, or more calls than a test of the server can afford. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Caller } from '../../src/core/call.ts';
-import type { Clock } from '../../src/core/clock.ts';
-import { FIRST_ACCOUNT as account, rootArn } from '../../src/core/ids.ts';
-import type { Engine } from '../../src/engine/protocol/messages.ts';
-import { ConsoleSessions } from '../../src/platform/auth/console-sessions.ts';
-import type { Rows, RowsChange, Stored } from '../../src/platform/database/rows-contract.ts';
+import type { Caller } from '../../src/base/aws/call.ts';
+import type { Clock } from '../../src/base/clock.ts';
+import { FIRST_ACCOUNT as account, rootArn } from '../../src/base/ids.ts';
+import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
+import { ConsoleSessions } from '../../src/server/platform/auth/console-sessions.ts';
+import type { Rows, RowsChange, Stored } from '../../src/server/platform/database/rows-contract.ts';
 
 const MINUTE = 60_000;
 const root: Caller = {

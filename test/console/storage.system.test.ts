@@ -3,7 +3,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { KeyMetadata } from '../../src/core/shapes/kms.ts';
+import type { KeyMetadata } from '../../src/base/aws/shapes/kms.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';
 import {
   button,

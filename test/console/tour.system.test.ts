@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { checkPage, goTo, launchBrowser } from '../support/console.ts';
 import { programEnvironment } from '../support/environment.ts';

@@ -1,7 +1,7 @@
 /** The laws, their names, and which of them contain each other. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { allLaws, lawAdjective, lawName, lawsOverlap, parseLaw } from '../../src/core/laws.ts';
+import { allLaws, lawAdjective, lawName, lawsOverlap, parseLaw } from '../../src/custody/laws.ts';
 
 const law = (name: string) => parseLaw(name) ?? assert.fail(name);
 

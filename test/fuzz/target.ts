@@ -1,5 +1,5 @@
 /** What the fuzzer needs to know about a parser. */
-import { ServiceError } from '../../src/core/errors.ts';
+import { ServiceError } from '../../src/base/errors.ts';
 
 export interface Target {
   /** Valid inputs, from which the others are derived. */

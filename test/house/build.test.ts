@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { programs } from '../../src/core/program-file.ts';
+import { programs } from '../../src/base/program-file.ts';
 import { root } from './source.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-build-'));

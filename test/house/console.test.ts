@@ -7,11 +7,13 @@ import { importsOf, projectFiles, read, withoutComments } from './source.ts';
 const files = projectFiles().filter((path) => /^console\/src\/.*\.tsx?$/.test(path));
 const matching = (pattern: RegExp) => files.filter((path) => pattern.test(withoutComments(read(path))));
 
-test('the console imports its own shipped dependencies, and from the server only core/ and its configuration', () => {
+test('the console imports its own shipped dependencies, and from the server only base/, custody/ and its configuration', () => {
   const shipped = Object.keys(JSON.parse(read('console/package.json')).dependencies);
   const isAllowed = (from: string, name: string): boolean =>
     name.startsWith('.')
-      ? /^(?:console\/src\/|src\/core\/|src\/server\/console\/config\.ts$)/.test(posix.join(from, '..', name))
+      ? /^(?:console\/src\/|src\/(?:base|custody)\/|src\/server\/console\/config\.ts$)/.test(
+          posix.join(from, '..', name),
+        )
       : shipped.some((each) => `${name}/`.startsWith(`${each}/`));
   const problems = files.flatMap((path) =>
     importsOf(read(path)).flatMap((name) => (isAllowed(path, name) ? [] : [`${path} imports ${name}`])),

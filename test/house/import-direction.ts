@@ -1,7 +1,7 @@
 /** The order of imports, which CONTRIBUTING.md explains in "Layout". */
 
 import { posix } from 'node:path';
-import { services } from '../../src/services/index.ts';
+import { services } from '../../src/server/services/index.ts';
 
 /** A folder of src/ imports only itself and those before it. */
 export const order = [
@@ -37,7 +37,7 @@ export const order = [
 ] as const;
 
 /**
- * The layers of services/s3/, as path prefixes. Each imports only itself and those before it. The last layer is the
+ * The layers of server/services/s3/, as path prefixes. Each imports only itself and those before it. The last layer is the
  * rest: requests/, and the files that assemble the service.
  */
 const s3Layers = ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''] as const;
@@ -50,9 +50,9 @@ interface Exception {
 
 /** Beside `order`. `from` and `to` are path prefixes in src/. */
 const allowed: readonly Exception[] = [
-  { from: 'seal/supervisor/', to: 'engine/seal/', reason: 'the supervisor opens and changes the seal' },
-  { from: 'server/', to: 'engine/seal/', reason: 'the supervisor opens the seal for the engines' },
-  { from: 'hsm-host/', to: 'engine/seal/', reason: 'the seal keeps the host secret of HSMs' },
+  { from: 'keys/seal/', to: 'keys/seal/file/', reason: 'the supervisor opens and changes the seal' },
+  { from: 'server/', to: 'keys/seal/file/', reason: 'the supervisor opens the seal for the engines' },
+  { from: 'hsm-host/', to: 'keys/seal/file/', reason: 'the seal keeps the host secret of HSMs' },
   { from: 'main.ts', to: '', reason: 'the entry composes the command line and the server' },
 ];
 
@@ -61,7 +61,8 @@ const within = (path: string, prefix: string): boolean => path.startsWith(prefix
 /** The folder of src/ that a path (from src/) is in, by its place in `order`. */
 const rank = (path: string): number => order.findIndex((folder) => within(path, `${folder}/`));
 
-const s3Rank = (path: string): number => s3Layers.findIndex((layer) => within(path, `services/s3/${layer}`));
+const s3Rank = (path: string): number =>
+  s3Layers.findIndex((layer) => within(path, `server/services/s3/${layer}`));
 
 /**
  * Commands import the shapes of operator operations directly, because an index loads its whole service.
@@ -82,13 +83,13 @@ export const forbiddenImport = (from: string, specifier: string): string | undef
   if (fromRank === toRank && s3Rank(to) > s3Rank(from)) return `${from} imports ${to}, a higher layer of S3`;
   if (fromRank !== toRank && /^services\/\w+\/(?!index\.ts)/.test(to) && !mayBypassIndex(from, to))
     return `${from} imports ${to}: a service is imported only through its index.ts`;
-  if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'engine/protocol/')) {
-    return `${from} imports ${to}: only engine/protocol/ may be imported from outside engine/`;
+  if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'keys/engine/protocol/')) {
+    return `${from} imports ${to}: only keys/engine/protocol/ may be imported from outside engine/`;
   }
-  if (within(to, 'core/algorithms/') && !/^(?:core\/algorithms|engine|hsm)\//.test(from))
+  if (within(to, 'keys/algorithms/') && !/^(?:core\/algorithms|engine|hsm)\//.test(from))
     return `${from} imports ${to}: only engine/ and hsm/ use key material`;
   if (within(to, 'hsm/') && fromRank !== toRank && !/^hsm\/(?:client|protocol)\//.test(to)) {
-    return `${from} imports ${to}: only hsm/client/ and hsm/protocol/ may be imported from outside hsm/`;
+    return `${from} imports ${to}: only keys/hsm/client/ and keys/hsm/protocol/ may be imported from outside hsm/`;
   }
   return undefined;
 };

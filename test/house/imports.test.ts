@@ -81,17 +81,17 @@ test('commands make unchecked calls only to draft a request and to run one', () 
 
 test('the import order rule detects violations', () => {
   const refused = [
-    ['core/ids.ts', '../store/contract.ts'],
-    ['services/kms/keys.ts', '../../engine/tokens.ts'],
-    ['services/kms/keys.ts', '../../engine/seal/file.ts'],
+    ['base/ids.ts', '../store/contract.ts'],
+    ['server/services/kms/keys.ts', '../../engine/tokens.ts'],
+    ['server/services/kms/keys.ts', '../../engine/seal/file.ts'],
     ['hsm/keys.ts', '../engine/tokens.ts'],
-    ['services/kms/keys.ts', '../../core/algorithms/key-wrap.ts'],
-    ['services/kms/keys.ts', '../../hsm/users.ts'],
+    ['server/services/kms/keys.ts', '../../core/algorithms/key-wrap.ts'],
+    ['server/services/kms/keys.ts', '../../hsm/users.ts'],
     ['services/x.ts', '../hsm/users.ts'],
     ['server/x.ts', '../hsm/main.ts'],
     ['platform/database/x.ts', '../../services/kms/keys.ts'],
     ['cli/serve.ts', '../server/supervisor.ts'],
-    ['services/kms/keys.ts', '../../../test/house/source.ts'],
+    ['server/services/kms/keys.ts', '../../../test/house/source.ts'],
     ['services/s3/envelope/x.ts', '../content/x.ts'],
     ['services/s3/content/x.ts', '../model/x.ts'],
     ['services/s3/model/x.ts', '../operation.ts'],
@@ -102,12 +102,12 @@ test('the import order rule detects violations', () => {
   for (const [from, specifier] of refused)
     assert.ok(forbiddenImport(from, specifier), `${from} ${specifier}`);
   const granted = [
-    ['services/kms/keys.ts', '../../engine/protocol/messages.ts'],
-    ['services/kms/keys.ts', './rules/key-states.ts'],
+    ['server/services/kms/keys.ts', '../../engine/protocol/messages.ts'],
+    ['server/services/kms/keys.ts', './rules/key-states.ts'],
     ['engine/dispatch.ts', './tokens.ts'],
     ['hsm/keys.ts', '../engine/protocol/codec.ts'],
-    ['services/kms/backend.ts', '../../hsm/client/session.ts'],
-    ['server/supervisor.ts', '../engine/seal/file.ts'],
+    ['server/services/kms/backend.ts', '../../hsm/client/session.ts'],
+    ['server/supervisor/supervisor.ts', '../engine/seal/file.ts'],
     ['main.ts', './server/serve.ts'],
   ] as const;
   for (const [from, specifier] of granted)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path/posix';
 import { test } from 'node:test';
-import { programs } from '../../src/core/program-file.ts';
+import { programs } from '../../src/base/program-file.ts';
 import { loadedFrom, parseFile, parseSource } from '../../tools/processes/imports.ts';
 import { processes, sensitiveCode } from '../../tools/processes/processes.ts';
 import { roundUp, withProcessTable } from '../../tools/processes/table.ts';
@@ -30,7 +30,7 @@ test('each kind of sensitive code is loaded by a process, so none was renamed', 
 test('native code is loaded only for PKCS#11 modules, and to free the disk space of volumes', () => {
   assert.deepEqual(
     sourceFiles().filter((path) => /'node:ffi'|process\.dlopen|\bcreateRequire\b/.test(read(path))),
-    ['src/pkcs11/module.ts', 'src/volume-host/store/disk.ts'],
+    ['src/keys/pkcs11/module.ts', 'src/keys/volume-host/store/disk.ts'],
   );
 });
 
@@ -49,7 +49,7 @@ test('every entry point belongs to a process of the table', () => {
   // Only the generator of schemas loads the first, and the second has only types.
   assert.deepEqual(
     entries.filter((entry) => !listed.includes(entry)),
-    ['custody/report/schema.ts', 'platform/bucket/aws4.d.ts'],
+    ['server/custody/report/schema.ts', 'server/platform/bucket/aws4.d.ts'],
   );
 });
 

@@ -9,7 +9,7 @@ const under = (folder: string, ...names: readonly string[]) => names.map((name) 
 
 /** The files that each test runs. Pages are not listed. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
-  'test/platforms/units.platform.test.ts': under(
+  'test/system/platforms/units.platform.test.ts': under(
     'packaging',
     'lockholm.service',
     'lockholm.yaml',
@@ -19,7 +19,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'lockholm-staff.socket',
     'lockholm-volumes.service',
   ),
-  'test/platforms/kubernetes.platform.test.ts': [
+  'test/system/platforms/kubernetes.platform.test.ts': [
     ...under('packaging/helm/lockholm', 'Chart.yaml', 'names.yaml', 'values.yaml'),
     ...under(
       'packaging/helm/lockholm/templates',
@@ -32,24 +32,24 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
       'statefulset.yaml',
     ),
   ],
-  'test/platforms/containers.platform.test.ts': [
+  'test/system/platforms/containers.platform.test.ts': [
     'packaging/compose.yaml',
     ...under('examples/ci', 'compose.yaml', 'github-actions.yml', 'init.yaml'),
     ...under('examples/ci/testcontainers', 'orders.test.ts', 'test_orders.py'),
   ],
   // Prometheus evaluates the dashboard's queries. No test loads it into Grafana.
-  'test/monitoring/alerts.system.test.ts': under(
+  'test/server/operator/monitoring/alerts.system.test.ts': under(
     'packaging',
     'grafana-dashboard.json',
     'prometheus-alerts.yaml',
   ),
-  'test/examples/ci.system.test.ts': under(
+  'test/system/examples/ci.system.test.ts': under(
     'examples/ci',
     'pytest/conftest.py',
     'pytest/test_orders.py',
     'vitest/orders.test.ts',
   ),
-  'test/examples/files.system.test.ts': under(
+  'test/system/examples/files.system.test.ts': under(
     'examples',
     'encryption-sdk/encrypt-file.ts',
     'encryption-sdk/encrypt_file.py',
@@ -57,8 +57,8 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'shell/encrypt-file.sh',
     'typescript/encrypt-file.ts',
   ),
-  'test/examples/terraform.system.test.ts': under('examples/terraform', 'main.tf', 'volume/main.tf'),
-  'test/docs/hsm.system.test.ts': under(
+  'test/system/examples/terraform.system.test.ts': under('examples/terraform', 'main.tf', 'volume/main.tf'),
+  'test/system/docs/hsm.system.test.ts': under(
     'examples/hsm',
     'add-hsm.sh',
     'common.sh',
@@ -68,9 +68,9 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'renew-certificate.sh',
     'wrap-keys.sh',
   ),
-  'test/docs/pkcs11.system.test.ts': ['examples/hsm/provider.cnf'],
-  'test/docs/s3.system.test.ts': ['examples/s3/features.sh'],
-  'test/docs/byok.system.test.ts': ['examples/shell/import-key.sh'],
+  'test/system/docs/pkcs11.system.test.ts': ['examples/hsm/provider.cnf'],
+  'test/system/docs/s3.system.test.ts': ['examples/s3/features.sh'],
+  'test/system/docs/byok.system.test.ts': ['examples/shell/import-key.sh'],
 };
 
 test('every file of packaging/ and examples/ names the test that runs it', () => {

@@ -112,7 +112,12 @@ test('the command line, the console and the guides have no jargon', () => {
   const withoutCode = (text: string) => text.replace(/\$\{[^`\n]*\}|\$\{[^`}]*|\{fact: [^}]*\}/g, '');
   const texts = projectFiles().flatMap((path) => {
     const of = (all: readonly string[]) => all.map((text) => ({ path, text }));
-    if (/^src\/(?:cli|core(?!\/shapes)|custody|settings)\/.*\.ts$/.test(path)) return of(printedText(path));
+    if (
+      /^src\/(?:cli(?!\/hsm-bridge)|base(?!\/(?:aws\/shapes|wire|files|processes))|custody|verify|server\/(?:custody|settings))\/.*\.ts$/.test(
+        path,
+      )
+    )
+      return of(printedText(path));
     // The text of a component is not in quotes: it follows a tag, or has a line to itself.
     if (/^console\/src\/.*\.tsx?$/.test(path))
       return of([
@@ -138,7 +143,7 @@ test('a type that is named after a term of the glossary is declared once, and no
     ([, term = '']) => term.toLowerCase().replaceAll(' ', ''),
   );
   const types = sourceFiles()
-    .filter((path) => !path.startsWith('src/core/shapes/'))
+    .filter((path) => !path.startsWith('src/base/aws/shapes/'))
     .flatMap((path) =>
       [...read(path).matchAll(/^(?:export )?(?:class|interface|type) (\w+)/gm)].map(([, name = '']) => ({
         name,

@@ -8,17 +8,17 @@ import { after, test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { systemClock } from '../../src/base/clock.ts';
+import { FIRST_ACCOUNT as AccountId } from '../../src/base/ids.ts';
+import { JsonLog } from '../../src/base/log.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { readArchive, waitForArchive } from '../../src/cli/orders/archive.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
-import { systemClock } from '../../src/core/clock.ts';
-import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
-import { JsonLog } from '../../src/core/log.ts';
-import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import type { Term } from '../../src/platform/database/leader.ts';
+import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
-import { LiveSettings } from '../../src/settings/live.ts';
-import { loadSettings } from '../../src/settings/settings.ts';
+import type { Term } from '../../src/server/platform/database/leader.ts';
+import { LiveSettings } from '../../src/server/settings/live.ts';
+import { loadSettings } from '../../src/server/settings/settings.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
@@ -70,7 +70,7 @@ async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
 
 /** The supervisor is frozen too, or it would restart the engines. */
 function freeze({ pid }: TestServer): void {
-  for (const each of [pid, ...processesOf(pid, 'server/front')]) {
+  for (const each of [pid, ...processesOf(pid, 'server/front/main')]) {
     frozen.add(each);
     process.kill(each, 'SIGSTOP');
   }
@@ -153,7 +153,7 @@ test('the key of a bucket leaves the memory of another node when the bucket is d
   const counts = () => [...other.logged().matchAll(/open bucket keys: (\d+)/g)].map(([, count]) => count);
   async function openKeys(): Promise<string | undefined> {
     const { length } = counts();
-    for (const pid of processesOf(other.pid, 'server/front')) process.kill(pid, 'SIGUSR2');
+    for (const pid of processesOf(other.pid, 'server/front/main')) process.kill(pid, 'SIGUSR2');
     await until(() => counts().length > length);
     return counts().at(-1);
   }
@@ -242,7 +242,7 @@ test('a node with other settings obeys the shared ones until a reload, which hol
 });
 
 test('a node whose clock is two minutes ahead is not ready, and refuses calls', async () => {
-  const NODE_OPTIONS = `--import ${import.meta.resolve('../orders/clock-ahead.ts')}`;
+  const NODE_OPTIONS = `--import ${import.meta.resolve('./orders/clock-ahead.ts')}`;
   const data = join(folder, 'ahead');
   // It never becomes healthy, so the start is not awaited.
   const starting = cluster

@@ -1,10 +1,10 @@
 /** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
 
 import assert from 'node:assert/strict';
-import type { Shape } from '../../src/core/shape.ts';
-import { services } from '../../src/services/index.ts';
-import type { Reachable } from '../clients/environment.ts';
-import { type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
+import type { Shape } from '../../src/base/aws/shape.ts';
+import { services } from '../../src/server/services/index.ts';
+import { type S3Options, type S3Reply, s3Caller } from '../server/services/s3/s3-raw.ts';
+import type { Reachable } from '../system/clients/environment.ts';
 
 /** `action` is the service and the operation, such as `iam:GetUser`. */
 export type AnyCall = (action: string, input?: object, options?: S3Options) => Promise<S3Reply>;

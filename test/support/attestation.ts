@@ -23,7 +23,7 @@ import {
   Version,
 } from '@peculiar/asn1-x509';
 import { encode } from 'cborg';
-import { distinguishedName, pemOf } from '../../src/core/certificates.ts';
+import { distinguishedName, pemOf } from '../../src/base/crypto/certificates.ts';
 import { inFolder } from './wrapping.ts';
 
 const ECDSA_WITH_SHA384 = new AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.3' });

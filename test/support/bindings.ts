@@ -1,7 +1,7 @@
 /** Bindings for tests of engines and tokens. */
 
-import { type Binding, encodeBinding } from '../../src/engine/protocol/binding.ts';
-import type { Engine } from '../../src/engine/protocol/messages.ts';
+import { type Binding, encodeBinding } from '../../src/keys/engine/protocol/binding.ts';
+import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
 
 export const keyBinding: Binding = {
   kind: 'key-material',

@@ -3,7 +3,8 @@
  * `never` for its caller's account, user or role. `npm test` bundles this module into the front of every server.
  */
 import assert from 'node:assert/strict';
-import type { Caller, Target } from '../../src/core/call.ts';
+import type { Caller, Target } from '../../src/base/aws/call.ts';
+import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -11,14 +12,17 @@ import {
   federatedCallers,
   proxyCallers,
   tokenBearers,
-} from '../../src/platform/auth/caller-sets.ts';
-import type { OidcProvider, Role, User } from '../../src/platform/auth/directory/entity.ts';
-import { CallerPermissions, compileStored, type Permissions } from '../../src/platform/auth/permissions.ts';
-import { bounds, type CallerSet } from '../../src/platform/auth/policy/bounds.ts';
-import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
-import { principalArnOf } from '../../src/platform/auth/principal-of.ts';
-import { fixedKeyValues } from '../../src/services/kms/index.ts';
-import type { KeyTarget } from '../../src/services/kms/rules/condition-values.ts';
+} from '../../src/server/platform/auth/caller-sets.ts';
+import type { OidcProvider, Role, User } from '../../src/server/platform/auth/directory/entity.ts';
+import {
+  CallerPermissions,
+  compileStored,
+  type Permissions,
+} from '../../src/server/platform/auth/permissions.ts';
+import { PolicyAuthorizer } from '../../src/server/platform/auth/policy-authorizer.ts';
+import { principalArnOf } from '../../src/server/platform/auth/principal-of.ts';
+import { fixedKeyValues } from '../../src/server/services/kms/index.ts';
+import type { KeyTarget } from '../../src/server/services/kms/rules/condition-values.ts';
 
 /** Returns the nodes of the custody graph that stand for a caller. */
 function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSet; own?: Permissions }[] {

@@ -15,15 +15,15 @@ import {
   type Hsm,
   InitializeClusterCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
+import * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import type { Profile } from '../../src/cli/api-profile.ts';
 import { parseAddress } from '../../src/cli/hsm/selection.ts';
-import * as lockholm from '../../src/core/shapes/lockholm.ts';
-import { HsmConnection } from '../../src/hsm/client/connection.ts';
-import { unlock } from '../../src/hsm/client/unlock.ts';
-import { identityFingerprint } from '../../src/hsm/protocol/chain.ts';
-import type { HsmErrorCode } from '../../src/hsm/protocol/errors.ts';
-import { type Reachable, readCredentials } from '../clients/environment.ts';
+import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
+import { unlock } from '../../src/keys/hsm/client/unlock.ts';
+import { identityFingerprint } from '../../src/keys/hsm/protocol/chain.ts';
+import type { HsmErrorCode } from '../../src/keys/hsm/protocol/errors.ts';
+import { type Reachable, readCredentials } from '../system/clients/environment.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };

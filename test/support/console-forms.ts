@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import type { Locator, Page } from 'playwright-core';
-import { clientEnvironment } from '../clients/environment.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
 import { lockholmFunction, runShell } from './documents.ts';
 import type { TestServer } from './server.ts';
 

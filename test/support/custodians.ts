@@ -1,13 +1,13 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
 import { createPrivateKey, createPublicKey, hash, type KeyObject, sign } from 'node:crypto';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
-import { type SignedFile, signedText } from '../../src/operator/custodians/documents.ts';
 import {
   coveredActions,
   type Person,
   type Role,
   type Rules,
-} from '../../src/platform/service/custodians/rules.ts';
+} from '../../src/server/platform/service/custodians/rules.ts';
+import { type SignedFile, signedText } from '../../src/verify/approvals/documents.ts';
 
 /** A key depends only on the name, so that tests can sign for the custodians of the fixtures. */
 const privateKeyOf = (name: string): KeyObject =>

@@ -5,9 +5,9 @@
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import type { Name } from '@peculiar/asn1-x509';
-import { distinguishedName, issueCertificate } from '../../src/core/certificates.ts';
-import { DAY_MS } from '../../src/core/clock.ts';
-import { newKey, spkiOfKey } from '../../src/hsm/certificates.ts';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { distinguishedName, issueCertificate } from '../../src/base/crypto/certificates.ts';
+import { newKey, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
 
 export interface CustomerCa {
   /** PEM. */

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { EngineClient, type EngineClientOptions } from '../../src/engine/protocol/client.ts';
-import type { Lane } from '../../src/engine/protocol/ipc.ts';
-import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import { Engines } from '../../src/server/engines.ts';
+import { EngineClient, type EngineClientOptions } from '../../src/keys/engine/protocol/client.ts';
+import type { Lane } from '../../src/keys/engine/protocol/ipc.ts';
+import { createSealFile, loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
+import { Engines } from '../../src/server/supervisor/engines.ts';
 
 export interface TestEngines {
   readonly engine: EngineClient;

@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { EngineClient } from '../../src/engine/protocol/client.ts';
-import { exitWithParent, FATAL_EXIT, listenToSupervisor } from '../../src/server/ipc.ts';
+import { EngineClient } from '../../src/keys/engine/protocol/client.ts';
+import { exitWithParent, FATAL_EXIT, listenToSupervisor } from '../../src/server/startup/ipc.ts';
 
 const [, , folder = '', mode] = process.argv;
 exitWithParent();

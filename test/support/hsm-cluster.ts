@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HsmConnection } from '../../src/hsm/client/connection.ts';
-import { unlock } from '../../src/hsm/client/unlock.ts';
-import type { HsmState } from '../../src/hsm/protocol/values.ts';
-import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { makePair } from '../../src/base/processes/socket-pair.ts';
+import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
+import { unlock } from '../../src/keys/hsm/client/unlock.ts';
+import type { HsmState } from '../../src/keys/hsm/protocol/values.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 import { HostedHsm, type HsmPlan } from './hsm-host.ts';
 

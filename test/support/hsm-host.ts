@@ -5,15 +5,15 @@ import { once } from 'node:events';
 import { closeSync, constants, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { HostLink, type HostReply, type RollbackMark } from '../../src/hsm/client/host-link.ts';
-import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import { type Bootstrap, bootstraps } from '../../src/hsm/protocol/host-messages.ts';
-import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/hsm/protocol/ipc.ts';
-import { type HsmState, hsmStates, type Mode, modes } from '../../src/hsm/protocol/values.ts';
-import { hsmFlags, startSandboxed } from '../../src/platform/processes/sandbox.ts';
-import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { hsmFlags, startSandboxed } from '../../src/base/processes/sandbox.ts';
+import { makePair } from '../../src/base/processes/socket-pair.ts';
+import { HostLink, type HostReply, type RollbackMark } from '../../src/keys/hsm/client/host-link.ts';
+import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
+import { type Bootstrap, bootstraps } from '../../src/keys/hsm/protocol/host-messages.ts';
+import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/keys/hsm/protocol/ipc.ts';
+import { type HsmState, hsmStates, type Mode, modes } from '../../src/keys/hsm/protocol/values.ts';
 
-const MAIN = join(import.meta.dirname, '..', '..', 'src', 'hsm', 'main.ts');
+const MAIN = join(import.meta.dirname, '../../src/keys/hsm/main.ts');
 const NO_MARK: RollbackMark = { records: 0, tag: Buffer.alloc(16), changes: 0 };
 
 export interface HsmPlan {
@@ -23,7 +23,7 @@ export interface HsmPlan {
   readonly folder: string;
   readonly bootstrap: Bootstrap;
   readonly mode?: Mode;
-  /** The program instead of src/hsm/main.ts. */
+  /** The program instead of src/keys/hsm/main.ts. */
   readonly program?: string;
 }
 

@@ -1,15 +1,15 @@
 /** Short forms of the messages for PKCS #11 objects. Objects belong to the session unless a test sets TOKEN. */
 import type { KeyObject } from 'node:crypto';
-import type { HsmConnection } from '../../src/hsm/client/connection.ts';
+import type { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import {
   type AttributeName,
   type AttributeValues,
   encodeTemplate,
   templateOf,
   valueIn,
-} from '../../src/hsm/protocol/attributes.ts';
-import { type Curve, curves, type Mechanism } from '../../src/hsm/protocol/mechanisms.ts';
-import { CKA, CKD_NULL, CKG, CKK, CKM, CKO } from '../../src/pkcs11/constants.ts';
+} from '../../src/keys/hsm/protocol/attributes.ts';
+import { type Curve, curves, type Mechanism } from '../../src/keys/hsm/protocol/mechanisms.ts';
+import { CKA, CKD_NULL, CKG, CKK, CKM, CKO } from '../../src/keys/pkcs11/constants.ts';
 
 export const AES = { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES } as const;
 export const GENERIC = { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.GENERIC_SECRET } as const;

@@ -1,3 +1,3 @@
-/** A real HSM that then tries everything that the sandbox must refuse. test/hsm/sandbox.test.ts starts it. */
-import '../../src/hsm/main.ts';
+/** A real HSM that then tries everything that the sandbox must refuse. test/keys/hsm/sandbox.test.ts starts it. */
+import '../../src/keys/hsm/main.ts';
 import './sandbox-attempts.ts';

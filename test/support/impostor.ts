@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
-import { distinguishedName } from '../../src/core/certificates.ts';
-import { hsmCertificate, newKey, signingRequest } from '../../src/hsm/certificates.ts';
-import { ALPN } from '../../src/hsm/protocol/messages.ts';
+import { distinguishedName } from '../../src/base/crypto/certificates.ts';
+import { hsmCertificate, newKey, signingRequest } from '../../src/keys/hsm/certificates.ts';
+import { ALPN } from '../../src/keys/hsm/protocol/messages.ts';
 import type { CustomerCa } from './customer-ca.ts';
 
 interface Posing {

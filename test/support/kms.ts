@@ -6,31 +6,35 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Caller } from '../../src/core/call.ts';
-import type { ServiceError } from '../../src/core/errors.ts';
-import { type AccountId, assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/core/ids.ts';
-import { JsonLog } from '../../src/core/log.ts';
-import { Pipeline } from '../../src/platform/api/pipeline.ts';
-import { bindOperations } from '../../src/platform/api/services.ts';
-import type { JournalEntry } from '../../src/platform/audit/contract.ts';
-import { createEncoder } from '../../src/platform/audit/event.ts';
-import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
-import { coalesceRuns } from '../../src/platform/database/coalesce-runs.ts';
-import type { Store } from '../../src/platform/database/contract.ts';
-import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
-import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
-import { openRows } from '../../src/platform/database/rows.ts';
-import type { Rows } from '../../src/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
-import { JobRunner } from '../../src/platform/jobs/job-runner.ts';
-import { buildService } from '../../src/platform/service/build.ts';
-import { serviceEvents } from '../../src/platform/service/events.ts';
-import { kmsService } from '../../src/services/kms/index.ts';
-import type { StoreParts } from '../../src/services/kms/key-stores/cloudhsm/stores.ts';
-import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
-import type { Kms } from '../../src/services/kms/kms.ts';
-import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
+import type { Caller } from '../../src/base/aws/call.ts';
+import type { ServiceError } from '../../src/base/errors.ts';
+import { type AccountId, assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/base/ids.ts';
+import { JsonLog } from '../../src/base/log.ts';
+import { coalesceRuns } from '../../src/base/scheduling/coalesce-runs.ts';
+import { Pipeline } from '../../src/server/platform/api/pipeline.ts';
+import { bindOperations } from '../../src/server/platform/api/services.ts';
+import type { JournalEntry } from '../../src/server/platform/audit/contract.ts';
+import { createEncoder } from '../../src/server/platform/audit/event.ts';
+import { PolicyAuthorizer } from '../../src/server/platform/auth/policy-authorizer.ts';
+import type { Store } from '../../src/server/platform/database/contract.ts';
+import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
+import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
+import { openRows } from '../../src/server/platform/database/rows.ts';
+import type { Rows } from '../../src/server/platform/database/rows-contract.ts';
+import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
+import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
+import { JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
+import { buildService } from '../../src/server/platform/service/build.ts';
+import { serviceEvents } from '../../src/server/platform/service/events.ts';
+import { kmsService } from '../../src/server/services/kms/index.ts';
+import type { StoreParts } from '../../src/server/services/kms/key-stores/cloudhsm/stores.ts';
+import {
+  bindKeyStores,
+  type KeyStoreParts,
+  keyStoreJobs,
+} from '../../src/server/services/kms/key-stores/start.ts';
+import type { Kms } from '../../src/server/services/kms/kms.ts';
+import { bindKms, kmsJobs } from '../../src/server/services/kms/start.ts';
 import { openJournal } from './journal.ts';
 import './check-bounds.ts';
 import { startEngines } from './engines.ts';
@@ -225,7 +229,7 @@ export async function startKms({
 async function openStores(folder: string): Promise<readonly Store[]> {
   if (NODES_DATABASE === undefined) return [await openSqliteStore(join(folder, 'lockholm.db'))];
   const { createDatabase } = await import('./postgres.ts');
-  const { openPostgresStore } = await import('../../src/platform/database/postgres/store.ts');
+  const { openPostgresStore } = await import('../../src/server/platform/database/postgres/store.ts');
   const address = parsePostgresUrl(await createDatabase(NODES_DATABASE));
   return [await openPostgresStore(address), await openPostgresStore(address)];
 }

@@ -1,11 +1,11 @@
 /** Both lanes of an engine in the test's own process, without sockets or a sandbox. */
-import { Domain } from '../../src/engine/domain.ts';
-import { helloHandler } from '../../src/engine/front-connection.ts';
-import { fastLane } from '../../src/engine/lanes/fast.ts';
-import type { Handlers } from '../../src/engine/lanes/lane.ts';
-import { slowLane } from '../../src/engine/lanes/slow.ts';
-import type { Engine } from '../../src/engine/protocol/messages.ts';
-import { Session } from '../../src/engine/session.ts';
+import { Domain } from '../../src/keys/engine/domain.ts';
+import { helloHandler } from '../../src/keys/engine/front-connection.ts';
+import { fastLane } from '../../src/keys/engine/lanes/fast.ts';
+import type { Handlers } from '../../src/keys/engine/lanes/lane.ts';
+import { slowLane } from '../../src/keys/engine/lanes/slow.ts';
+import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
+import { Session } from '../../src/keys/engine/session.ts';
 
 /** Returns an engine without a domain state. Each byte of its root key is `root`. */
 export function localEngine(root = 1): Engine & { readonly domain: Domain } {

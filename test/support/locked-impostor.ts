@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
-import { readSuperblock, type Superblock } from '../../src/hsm/files/superblock.ts';
-import { HsmLink } from '../../src/hsm/protocol/link.ts';
-import { ALPN, messages } from '../../src/hsm/protocol/messages.ts';
-import { tlsIdentity } from '../../src/hsm/tls-identity.ts';
-import { type Handlers, routesOf } from '../../src/wire/link.ts';
+import { type Handlers, routesOf } from '../../src/base/wire/link.ts';
+import { readSuperblock, type Superblock } from '../../src/keys/hsm/files/superblock.ts';
+import { HsmLink } from '../../src/keys/hsm/protocol/link.ts';
+import { ALPN, messages } from '../../src/keys/hsm/protocol/messages.ts';
+import { tlsIdentity } from '../../src/keys/hsm/tls-identity.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
 export class LockedImpostor {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
-import { createSealFile } from '../../src/engine/seal/file.ts';
+import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { type ServerOptions, startProcess, type TestServer } from './server.ts';
 
 export const STORE_SIZE = '--store-size=1024GiB';

@@ -1,7 +1,7 @@
 /** p11-kit's client module, and the addresses by which it reaches a cluster or SoftHSM. */
 import { globSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { quoteForShell } from '../../src/core/printable.ts';
+import { quoteForShell } from '../../src/base/text/printable.ts';
 import { lockholmMain } from './environment.ts';
 import { findProgram } from './programs.ts';
 import type { TestToken } from './tokens.ts';

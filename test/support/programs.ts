@@ -138,7 +138,7 @@ const sources = {
   },
   testcontainers: {
     command: 'apt-get install python3 python3-venv, then npm run test:platforms',
-    requirements: 'test/platforms/containers/requirements.txt',
+    requirements: 'test/system/platforms/containers/requirements.txt',
   },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },

@@ -1,8 +1,8 @@
 /** Writes rows behind the services' backs. The values are unchecked, so that a test can store partial or old ones. */
 import assert from 'node:assert/strict';
-import type { TableName } from '../../src/platform/database/contract.ts';
-import type { Rows } from '../../src/platform/database/rows-contract.ts';
-import { untypedTable } from '../../src/platform/database/table.ts';
+import type { TableName } from '../../src/server/platform/database/contract.ts';
+import type { Rows } from '../../src/server/platform/database/rows-contract.ts';
+import { untypedTable } from '../../src/server/platform/database/table.ts';
 
 export async function overwriteRow(rows: Rows, name: TableName, id: string, value: object): Promise<void> {
   const table = untypedTable(name);

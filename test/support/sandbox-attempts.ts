@@ -29,7 +29,7 @@ const attempts: Readonly<Record<string, () => unknown>> = {
   'read the memory of a process': () => fs.openSync('/proc/self/mem', 'r'),
   'list its descriptors': () => fs.readdirSync('/proc/self/fd'),
   'read a file asynchronously': () => fs.promises.readFile('/etc/hostname'),
-  'load more code': () => import('../../src/platform/processes/socket-pair.ts'),
+  'load more code': () => import('../../src/base/processes/socket-pair.ts'),
   'load a database': () => import(`node:${'sqlite'}`),
   'load a database by require': () => require('node:sqlite'),
   'find a database among the built-in modules': () => {

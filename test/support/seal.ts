@@ -1,4 +1,4 @@
-import type { CallSeal, SealState, SlotState } from '../../src/seal/state.ts';
+import type { CallSeal, SealState, SlotState } from '../../src/keys/seal/state.ts';
 
 export const slotState = (Kind: SlotState['Kind'], more: Partial<SlotState> = {}): SlotState => ({
   Id: Kind,

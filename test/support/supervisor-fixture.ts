@@ -2,8 +2,8 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
-import { startSupervisor } from '../../src/server/supervisor.ts';
+import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
+import { startSupervisor } from '../../src/server/supervisor/supervisor.ts';
 import { programEnvironment } from './environment.ts';
 
 const [, , folder = '', mode = '', drainMs] = process.argv;

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TokenSettings } from '../../src/pkcs11/token.ts';
+import type { TokenSettings } from '../../src/keys/pkcs11/token.ts';
 
 export const tokenPrograms = ['softhsm2-util', 'certutil', 'pkcs11-tool', 'unshare'] as const;
 export const tokenKinds = ['softhsm', 'nss'] as const;

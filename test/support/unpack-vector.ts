@@ -2,7 +2,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { temporaryFolder } from '../audit/sample.ts';
+import { temporaryFolder } from '../server/platform/audit/sample.ts';
 import { readVectors } from './vectors.ts';
 
 /** Writes the files of a test vector to a new folder. Returns a function that resolves names in it. */

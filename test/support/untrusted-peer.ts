@@ -5,13 +5,13 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect } from 'node:tls';
-import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
-import type { Change } from '../../src/hsm/files/vault.ts';
-import type { ToHsm } from '../../src/hsm/protocol/ipc.ts';
-import { HsmLink } from '../../src/hsm/protocol/link.ts';
-import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
-import { makePair } from '../../src/platform/processes/socket-pair.ts';
-import { routesOf } from '../../src/wire/link.ts';
+import { makePair } from '../../src/base/processes/socket-pair.ts';
+import { routesOf } from '../../src/base/wire/link.ts';
+import { newKey, selfSigned, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
+import type { Change } from '../../src/keys/hsm/files/vault.ts';
+import type { ToHsm } from '../../src/keys/hsm/protocol/ipc.ts';
+import { HsmLink } from '../../src/keys/hsm/protocol/link.ts';
+import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/keys/hsm/protocol/peer-messages.ts';
 
 export class UntrustedPeer {
   readonly hsmId: string;

@@ -1,6 +1,6 @@
 /** Values that satisfy the shapes of a service model, whether or not they name anything that exists. */
 import assert from 'node:assert/strict';
-import type { Shape, StructureShape } from '../../src/core/shape.ts';
+import type { Shape, StructureShape } from '../../src/base/aws/shape.ts';
 
 /** With the required members alone. */
 export const validInput = (input: StructureShape): Readonly<Record<string, unknown>> =>

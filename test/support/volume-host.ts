@@ -5,10 +5,10 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { defaultBackoff } from '../../src/platform/processes/backoff.ts';
-import { VolumeClient } from '../../src/volume-host/client.ts';
-import { VolumeProcess } from '../../src/volume-host/host-process.ts';
-import type { Writer } from '../../src/volume-host/messages.ts';
+import { defaultBackoff } from '../../src/base/processes/backoff.ts';
+import { VolumeClient } from '../../src/keys/volume-host/client.ts';
+import { VolumeProcess } from '../../src/keys/volume-host/host-process.ts';
+import type { Writer } from '../../src/keys/volume-host/messages.ts';
 import { shellBlocks } from './documents.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 

@@ -11,9 +11,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { parseNote, signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { openStoredLog } from '../../src/cli/audit/stored-log.ts';
-import { parseNote, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
-import type { Witness } from '../../src/platform/audit/log-tree.ts';
+import type { Witness } from '../../src/server/platform/audit/log-tree.ts';
 import { freeAddress } from './free-address.ts';
 import { findProgram } from './programs.ts';
 

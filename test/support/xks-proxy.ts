@@ -14,8 +14,8 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import { Extension, GeneralName, id_ce_subjectAltName, SubjectAlternativeName } from '@peculiar/asn1-x509';
-import { distinguishedName, issueCertificate } from '../../src/core/certificates.ts';
-import { DAY_MS } from '../../src/core/clock.ts';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { distinguishedName, issueCertificate } from '../../src/base/crypto/certificates.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: JSON that tests look into
 type Json = any;

@@ -3,17 +3,17 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createSealFile } from '../../src/engine/seal/file.ts';
-import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
-import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
-import { freeSpace } from '../../src/platform/files/disk-space.ts';
-import { readCredentials } from '../../test/clients/environment.ts';
+import { lockDataFolder } from '../../src/base/files/data-lock.ts';
+import { freeSpace } from '../../src/base/files/disk-space.ts';
+import { createSealFile } from '../../src/keys/seal/file/file.ts';
+import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
 import { bucketFlags, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
 import { reservePorts } from '../../test/support/free-address.ts';
 import { createRootKey } from '../../test/support/nodes.ts';
 import { sql, startPostgres, type TestPostgres, unprivileged } from '../../test/support/postgres.ts';
 import { findOnPath, postgresFolder } from '../../test/support/programs.ts';
 import { startProcess } from '../../test/support/server.ts';
+import { readCredentials } from '../../test/system/clients/environment.ts';
 
 export const NODES = 3;
 

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command } from 'commander';
+import { messageOf } from '../../src/base/errors.ts';
 import { quoteForShell } from '../../src/cli/output.ts';
-import { messageOf } from '../../src/core/errors.ts';
 import { type Cluster, defaultFolder, NODES, startCluster } from './cluster.ts';
 import { drill } from './drill.ts';
 

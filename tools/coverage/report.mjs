@@ -37,7 +37,7 @@ function toIstanbul(path, results) {
 const criticalFolderOf = ({ path }) => criticalFolders.find((folder) => isWithin(path, folder));
 
 function folderOf(file) {
-  const depth = /^src\/(?:platform|services)\//.test(file.path) ? 3 : 2;
+  const depth = /^src\/server\/(?:platform|services)\//.test(file.path) ? 4 : 3;
   return criticalFolderOf(file) ?? dirname(file.path).split('/', depth).join('/');
 }
 

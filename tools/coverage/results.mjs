@@ -8,7 +8,7 @@ import { hashOf, pointsOf } from './source.mjs';
 const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
 
 /** House rules judge the source's text, and the others run only a copy or a package of the project. */
-const UNMEASURED = ['test/house/*', 'test/platforms/*', 'test/docs/new-service.system.test.ts'];
+const UNMEASURED = ['test/house/*', 'test/system/platforms/*', 'test/system/docs/new-service.system.test.ts'];
 
 /** Returns the files of both tiers. */
 export const listTests = () => globSync('test/**/*.test.ts', { exclude: UNMEASURED }).sort();

@@ -6,18 +6,18 @@ import { inRoot } from '../project.mjs';
 
 /** The folders on which all services rely to decide access and to keep data. */
 export const criticalFolders = [
-  'src/backup',
+  'src/server/backup',
   'src/custody/rules',
-  'src/engine',
-  'src/hsm',
-  'src/log',
-  'src/operator/custodians',
-  'src/orders',
-  'src/platform/audit',
-  'src/platform/auth',
-  'src/platform/database',
-  'src/seal',
-  'src/volume-host/store',
+  'src/keys/engine',
+  'src/keys/hsm',
+  'src/server/log',
+  'src/server/operator/custodians',
+  'src/server/orders',
+  'src/server/platform/audit',
+  'src/server/platform/auth',
+  'src/server/platform/database',
+  'src/server/seal',
+  'src/keys/volume-host/store',
 ];
 
 export const isWithin = (path, folder) => `${path}/`.startsWith(`${folder}/`);

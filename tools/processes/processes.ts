@@ -3,13 +3,13 @@ import { parseFile } from './imports.ts';
 
 /** The files in src/ without which a secret cannot be opened by Lockholm's own code. */
 export const sensitiveCode = {
-  tokens: 'engine/tokens.ts',
-  'the seal': 'engine/seal/document.ts',
-  'HSM files': 'hsm/files/store.ts',
-  'PKCS#11 modules': 'pkcs11/module.ts',
-  'S3 objects': 'services/s3/envelope/object-key.ts',
-  volumes: 'volume-host/store/cipher.ts',
-  'backups in a bucket': 'backup/repository/cipher.ts',
+  tokens: 'keys/engine/tokens.ts',
+  'the seal': 'keys/seal/file/document.ts',
+  'HSM files': 'keys/hsm/files/store.ts',
+  'PKCS#11 modules': 'keys/pkcs11/module.ts',
+  'S3 objects': 'server/services/s3/envelope/object-key.ts',
+  volumes: 'keys/volume-host/store/cipher.ts',
+  'backups in a bucket': 'server/backup/repository/cipher.ts',
 } as const;
 
 export interface Process {
@@ -25,7 +25,13 @@ export interface Process {
 export const processes: readonly Process[] = [
   {
     name: 'supervisor (`lockholm serve`)',
-    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/check.ts', 'server/temporary-data.ts'],
+    entries: [
+      'main.ts',
+      'cli/serve.ts',
+      'server/supervisor/serve.ts',
+      'server/supervisor/check.ts',
+      'server/supervisor/temporary-data.ts',
+    ],
     secrets:
       'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
       'the settings, the pre-shared keys of hosts, and the secrets in init files. It loads the services to check those files.',
@@ -34,11 +40,11 @@ export const processes: readonly Process[] = [
   {
     name: 'front, with its threads',
     entries: [
-      'server/front.ts',
-      'platform/database/sqlite/worker.ts',
-      'platform/database/sqlite/erase-worker.ts',
-      'services/s3/content/body-worker.ts',
-      'custody/thread/worker.ts',
+      'server/front/main.ts',
+      'server/platform/database/sqlite/worker.ts',
+      'server/platform/database/sqlite/erase-worker.ts',
+      'server/services/s3/content/body-worker.ts',
+      'server/custody/thread/worker.ts',
     ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
@@ -49,7 +55,7 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'two engines, sandboxed',
-    entries: ['engine/main.ts'],
+    entries: ['keys/engine/main.ts'],
     secrets:
       'The root key; the domain, row, session and log keys; and everything in a *token*: key material, access key secrets and the credentials of ' +
       'key stores. The plaintext and data keys of their calls.',
@@ -57,7 +63,7 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'HSM host',
-    entries: ['hsm-host/main.ts'],
+    entries: ['keys/hsm-host/main.ts'],
     secrets:
       'The pre-shared keys for [connections between hosts](docs/internals/decisions/hsm-hosts.md). It has the encrypted files and backups of HSMs. It passes ' +
       'on the sockets of clients and of host secrets without reading them, though it could.',
@@ -65,49 +71,49 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'each HSM, sandboxed',
-    entries: ['hsm/main.ts'],
+    entries: ['keys/hsm/main.ts'],
     secrets:
       "One cluster's keys, the passwords of its users, its storage key and host secret, the PIN of its device, and the data of its calls.",
     opens: ['HSM files'],
   },
   {
     name: 'broker',
-    entries: ['hsm-host/broker/main.ts'],
+    entries: ['keys/hsm-host/broker/main.ts'],
     secrets:
       "The PIN of one cluster's [device](docs/internals/decisions/pkcs11.md), and the data of its calls. The vendor's native module runs in it.",
     opens: ['PKCS#11 modules'],
   },
   {
     name: 'program of a PKCS#11 seal slot',
-    entries: ['seal/supervisor/device-main.ts'],
+    entries: ['keys/seal/device-main.ts'],
     secrets:
       "The PIN, the supervisor's environment, and the slot's key, which opens the seal. The vendor's native module runs in it.",
     opens: ['PKCS#11 modules'],
   },
   {
     name: 'volume host',
-    entries: ['volume-host/main.ts'],
+    entries: ['keys/volume-host/main.ts'],
     secrets:
       'The data keys and plaintext of attached volumes, and of snapshots that it reads, writes or copies. The pre-shared keys of attachments.',
     opens: ['volumes'],
   },
   {
     name: 'process of a backup repository',
-    entries: ['backup/repository/main.ts'],
+    entries: ['server/backup/repository/main.ts'],
     secrets:
       "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the audit log; tokens, objects and the blocks of encrypted volumes stay encrypted.",
     opens: ['backups in a bucket'],
   },
   {
     name: '`lockholm hsm host`',
-    entries: ['main.ts', 'cli/hsm-host.ts', 'server/serve-hsms.ts'],
+    entries: ['main.ts', 'cli/hsm-host.ts', 'server/supervisor/serve-hsms.ts'],
     secrets:
       "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. With `--profile`, an access key of its account. It starts an HSM host.",
     opens: ['the seal'],
   },
   {
     name: '`lockholm volume host`',
-    entries: ['main.ts', 'cli/volume-host.ts', 'server/serve-volumes.ts'],
+    entries: ['main.ts', 'cli/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
     secrets:
       'The pre-shared key of [its nodes](docs/internals/decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
     opens: [],

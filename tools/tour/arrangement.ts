@@ -1,5 +1,5 @@
 /** An arrangement is the file under one way to encrypt: the stored object, and its subject in the custody report. */
-import type { WayId } from '../../src/core/shapes/lockholm.ts';
+import type { WayId } from '../../src/base/aws/shapes/lockholm.ts';
 
 export const BUCKET = 'tour';
 /** The bucket at the provider in which the customer's own server keeps its objects. */

@@ -2,8 +2,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
-import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
-import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
+import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
+import { credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
 import { PROVIDERS_BUCKET } from './arrangement.ts';
 import { freePort, type Server, serve, startHsmHost } from './server.ts';
 import { clientsOf } from './tenant/clients.ts';

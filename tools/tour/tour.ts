@@ -1,7 +1,7 @@
 /** Runs the whole tour and returns the provider's server, with a description of each unexpected result. */
 
 import { join } from 'node:path';
-import type { CompareEncryptionResponse } from '../../src/core/shapes/lockholm.ts';
+import type { CompareEncryptionResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import type { Arrangement } from './arrangement.ts';
 import { askBucket } from './order/ask-bucket.ts';
 import { Order } from './order/order.ts';

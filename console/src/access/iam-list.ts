@@ -1,5 +1,5 @@
-import type * as model from '../../../src/core/shapes/iam.ts';
-import type { InputOf, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
+import type * as model from '../../../src/base/aws/shapes/iam.ts';
+import type { InputOf, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import { iam } from '../api/iam.ts';
 import { type List, useList } from '../api/queries.ts';
 

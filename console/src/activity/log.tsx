@@ -4,7 +4,7 @@ import ExpandableSection from '@cloudscape-design/components/expandable-section'
 import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type ReactNode, useState } from 'react';
-import { addressInWords, INTERNAL_ADDRESS } from '../../../src/core/source-address.ts';
+import { addressInWords, INTERNAL_ADDRESS } from '../../../src/base/aws/source-address.ts';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';

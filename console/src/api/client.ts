@@ -1,11 +1,11 @@
-/** Typed clients for the services that have a model in src/core/shapes. */
+/** Typed clients for the services that have a model in src/base/aws/shapes. */
 import type {
   InputOf,
   Model,
   NameIn,
   OperationModel,
   OutputOf,
-} from '../../../src/core/shapes/operation-model.ts';
+} from '../../../src/base/aws/shapes/operation-model.ts';
 import { type Dialect, fromJson, fromXml, toForm, toJson } from './codecs.ts';
 import { awsCommand, kebabCase, optionsOf } from './command.ts';
 import { type CallOptions, send } from './transport.ts';

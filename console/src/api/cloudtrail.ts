@@ -1,6 +1,6 @@
-import * as model from '../../../src/core/shapes/cloudtrail.ts';
+import * as model from '../../../src/base/aws/shapes/cloudtrail.ts';
 import { createClient } from './client.ts';
 
-export type * from '../../../src/core/shapes/cloudtrail.ts';
+export type * from '../../../src/base/aws/shapes/cloudtrail.ts';
 
 export const cloudtrail = createClient({ name: 'cloudtrail', protocol: 'json', model });

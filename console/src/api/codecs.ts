@@ -1,5 +1,5 @@
-/** Converts between wire formats and the types of src/core/shapes: blobs are Uint8Array, timestamps milliseconds. */
-import type { Shape, StructureShape } from '../../../src/core/shape.ts';
+/** Converts between wire formats and the types of src/base/aws/shapes: blobs are Uint8Array, timestamps milliseconds. */
+import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { children, childText } from './xml.ts';
 
 export type Dialect = 'query' | 'ec2';

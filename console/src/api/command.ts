@@ -1,6 +1,7 @@
 /** Writes the `aws` command that makes the same call as a form. */
-import { quoteLinesForShell as quote } from '../../../src/core/printable.ts';
-import { isSensitive, type StructureShape } from '../../../src/core/shape.ts';
+
+import { isSensitive, type StructureShape } from '../../../src/base/aws/shape.ts';
+import { quoteLinesForShell as quote } from '../../../src/base/text/printable.ts';
 import { membersOf, toJson } from './codecs.ts';
 import { server } from './server.ts';
 import { region } from './session.ts';

@@ -1,6 +1,6 @@
-import * as model from '../../../src/core/shapes/ec2.ts';
+import * as model from '../../../src/base/aws/shapes/ec2.ts';
 import { createClient } from './client.ts';
 
-export type * from '../../../src/core/shapes/ec2.ts';
+export type * from '../../../src/base/aws/shapes/ec2.ts';
 
 export const ec2 = createClient({ name: 'ec2', protocol: 'ec2', model });

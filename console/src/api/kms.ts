@@ -1,6 +1,6 @@
-import * as model from '../../../src/core/shapes/kms.ts';
+import * as model from '../../../src/base/aws/shapes/kms.ts';
 import { createClient } from './client.ts';
 
-export type * from '../../../src/core/shapes/kms.ts';
+export type * from '../../../src/base/aws/shapes/kms.ts';
 
 export const kms = createClient({ name: 'kms', protocol: 'json', model });

@@ -1,7 +1,7 @@
 /** Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either. */
 import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { useEffect, useEffectEvent, useMemo } from 'react';
-import type { InputOf, Model, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
+import type { InputOf, Model, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import type { Client } from './client.ts';
 
 /** Makes one call. For anything else, use `useQuery` of TanStack Query. */

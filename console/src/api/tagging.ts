@@ -1,7 +1,7 @@
-import * as model from '../../../src/core/shapes/resourcegroupstaggingapi.ts';
+import * as model from '../../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
 import { createClient } from './client.ts';
 
-export type * from '../../../src/core/shapes/resourcegroupstaggingapi.ts';
+export type * from '../../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
 
 export const tagging = createClient({
   name: 'tagging',

@@ -4,7 +4,7 @@ import Modal from '@cloudscape-design/components/modal';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import { useNavigate } from 'react-router';
-import type { InputOf, Model, NameIn } from '../../../src/core/shapes/operation-model.ts';
+import type { InputOf, Model, NameIn } from '../../../src/base/aws/shapes/operation-model.ts';
 import type { Client } from '../api/client.ts';
 import { runnable } from '../api/command.ts';
 import { CodeBlock } from './code.tsx';

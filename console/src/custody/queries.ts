@@ -1,11 +1,11 @@
 /** The custody calls of the console. */
 import { useQuery } from '@tanstack/react-query';
-import type { InputOf, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
+import type { InputOf, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import type * as model from '../api/lockholm.ts';
 import { lockholm } from '../api/lockholm.ts';
 import { type List, useList } from '../api/queries.ts';
 
-type Model = typeof import('../../../src/core/shapes/lockholm.ts');
+type Model = typeof import('../../../src/base/aws/shapes/lockholm.ts');
 
 let last: Promise<unknown> = Promise.resolve();
 

@@ -1,7 +1,7 @@
 /** The report on the whole account, laid out for paper. */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
-import { setUpWords } from '../../../src/core/set-up-words.ts';
+import { setUpWords } from '../../../src/custody/set-up-words.ts';
 import type {
   CompareEncryptionResponse,
   CustodySubject,

@@ -7,7 +7,7 @@ import Header from '@cloudscape-design/components/header';
 import Input from '@cloudscape-design/components/input';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { useMemo, useState } from 'react';
-import { partyGroupValues } from '../../../src/core/shapes/lockholm.ts';
+import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { Link, LinkButton } from '../components/link.tsx';

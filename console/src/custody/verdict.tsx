@@ -3,7 +3,7 @@ import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import type { ReactNode } from 'react';
-import { assumptions, levelStyles, levels, levelWords } from '../../../src/core/levels.ts';
+import { assumptions, levelStyles, levels, levelWords } from '../../../src/custody/levels.ts';
 import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import './custody.css';
 

@@ -1,6 +1,6 @@
 /** The ways to encrypt against the main parties. Equal cells are merged, so ways that change nothing form one block. */
 import Popover from '@cloudscape-design/components/popover';
-import { rowSpanOf } from '../../../src/core/levels.ts';
+import { rowSpanOf } from '../../../src/custody/levels.ts';
 import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';

@@ -9,7 +9,7 @@ import Input from '@cloudscape-design/components/input';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMutation } from '@tanstack/react-query';
 import { useState } from 'react';
-import { quoteForShell } from '../../../src/core/printable.ts';
+import { quoteForShell } from '../../../src/base/text/printable.ts';
 import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
 import { CodeBlock } from '../components/code.tsx';

@@ -1,6 +1,6 @@
 import FormField from '@cloudscape-design/components/form-field';
 import Multiselect from '@cloudscape-design/components/multiselect';
-import { grantOperationValues } from '../../../src/core/shapes/kms.ts';
+import { grantOperationValues } from '../../../src/base/aws/shapes/kms.ts';
 import { type GrantListEntry, type GrantOperation, kms } from '../api/kms.ts';
 import { useList } from '../api/queries.ts';
 import { Actions } from '../components/details.tsx';

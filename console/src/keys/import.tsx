@@ -3,7 +3,7 @@ import Checkbox from '@cloudscape-design/components/checkbox';
 import FileUpload from '@cloudscape-design/components/file-upload';
 import FormField from '@cloudscape-design/components/form-field';
 import { useState } from 'react';
-import { isKeyPair, keySpecs } from '../../../src/core/key-specs.ts';
+import { isKeyPair, keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { type ImportKeyMaterialRequest, type ImportType, type KeySpec, kms } from '../api/kms.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';

@@ -1,7 +1,7 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { useParams } from 'react-router';
-import { keySpecs } from '../../../src/core/key-specs.ts';
+import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
 import { Copyable } from '../components/code.tsx';
 import { CustodyButton } from '../components/custody-link.tsx';

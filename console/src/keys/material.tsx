@@ -1,5 +1,5 @@
 /** The material of a key whose origin is EXTERNAL. Only a symmetric key can have several. */
-import { keySpecs } from '../../../src/core/key-specs.ts';
+import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { kms, type RotationsListEntry } from '../api/kms.ts';
 import { Actions, Details } from '../components/details.tsx';
 import { calling, DialogButton } from '../components/dialogs.tsx';

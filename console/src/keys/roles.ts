@@ -4,9 +4,9 @@
  * A statement belongs to a role if it has one of the role's names, and allows no more than the role does. Only the
  * principals of such statements are ever changed. All other statements are kept, and are shown beside the lists.
  */
-import { administratorActions, userActions } from '../../../src/core/key-roles.ts';
-import { isKeyPair } from '../../../src/core/key-specs.ts';
-import type { KeyMetadata } from '../../../src/core/shapes/kms.ts';
+import { administratorActions, userActions } from '../../../src/base/aws/key-roles.ts';
+import { isKeyPair } from '../../../src/base/aws/key-specs.ts';
+import type { KeyMetadata } from '../../../src/base/aws/shapes/kms.ts';
 
 export type Role = 'administrators' | 'users';
 type Names = string | readonly string[];

@@ -1,6 +1,6 @@
 /** Wraps key material for ImportKeyMaterial with WebCrypto (KMS developer guide, "Encrypt the key material"). */
-import { keySpecs } from '../../../src/core/key-specs.ts';
-import type { KeySpec } from '../../../src/core/shapes/kms.ts';
+import { keySpecs } from '../../../src/base/aws/key-specs.ts';
+import type { KeySpec } from '../../../src/base/aws/shapes/kms.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 /** CryptoKey, by a name that Node's types also have. */

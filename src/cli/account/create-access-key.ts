@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { assertDefined } from '../../core/ids.ts';
+import { assertDefined } from '../../base/ids.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';

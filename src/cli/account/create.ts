@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { assertDefined } from '../../core/ids.ts';
-import { newAccountId } from '../../platform/auth/accounts.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { newAccountId } from '../../server/platform/auth/accounts.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';

@@ -2,15 +2,15 @@
 
 import { hash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
 import {
   configSection,
   credentialsSection,
   hasProfile,
   isProfileName,
   s3ControlSection,
-} from '../../operator/accounts/aws-files.ts';
-import type { JoinFile } from '../../operator/accounts/join-file.ts';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
+} from '../../server/operator/accounts/aws-files.ts';
+import type { JoinFile } from '../../server/operator/accounts/join-file.ts';
 import { awsFiles } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { appendSection, checkProfileLocation } from '../profile-file.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import * as model from '../../core/shapes/lockholm.ts';
-import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { print, printJson } from '../output.ts';

@@ -1,10 +1,10 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
-import type { ResumeFacts } from '../../backup/operations/resume-account.ts';
-import { describeLaterCalls } from '../../backup/restore/later-calls.ts';
-import { printable } from '../../core/printable.ts';
-import { laterCallsPath } from '../../platform/files/data-files.ts';
-import { ignoreMissing } from '../../platform/files/missing-files.ts';
+import { laterCallsPath } from '../../base/files/data-files.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { ResumeFacts } from '../../server/backup/operations/resume-account.ts';
+import { describeLaterCalls } from '../../server/backup/restore/later-calls.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';

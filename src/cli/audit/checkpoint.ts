@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { CheckpointFacts } from '../../log/operations/tree.ts';
-import { witnessName } from '../../platform/audit/log-tree.ts';
+import type { CheckpointFacts } from '../../server/log/operations/tree.ts';
+import { witnessName } from '../../server/platform/audit/log-tree.ts';
 import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';

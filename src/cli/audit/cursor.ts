@@ -1,10 +1,10 @@
 /** `audit tail --cursor`: a file that records the last entry that was printed (docs/internals/formats/journal.md, "Cursors"). */
 
-import { repeat } from '../../core/repeat.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
-import { parseEnvelope } from '../../platform/audit/entry.ts';
-import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
-import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import type { JournalEntry } from '../../server/platform/audit/contract.ts';
+import { parseEnvelope } from '../../server/platform/audit/entry.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { type ReadOptions, readJournal } from './journal.ts';

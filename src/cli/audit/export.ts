@@ -2,7 +2,7 @@ import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
-import { syncFile } from '../../platform/files/durable-file.ts';
+import { syncFile } from '../../base/files/durable-file.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';

@@ -1,10 +1,10 @@
 /** Which events a command shows. */
 
-import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
-import { didYouMean } from '../../core/did-you-mean.ts';
-import { accountInArn, parseKeyId } from '../../core/ids.ts';
-import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
+import { accountInArn, parseKeyId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { isOwnerCopy, type JournalEntry } from '../../server/platform/audit/contract.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../server/platform/audit/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { readJournal } from './journal.ts';
 import { type NamedKeys, namedKeys } from './named-keys.ts';

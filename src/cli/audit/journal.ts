@@ -1,13 +1,13 @@
 /** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
 
-import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
-import { listSegments, readSegments } from '../../convert/segments/read-segments.ts';
-import type { JournalPage, JournalQuery } from '../../log/operations/read-journal.ts';
-import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
-import { eventId } from '../../platform/audit/entry.ts';
-import { JournalFiles, type ReadOptions } from '../../platform/audit/journal/read-files.ts';
-import { journalPath, journalTokenPath } from '../../platform/files/data-files.ts';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import { journalPath, journalTokenPath } from '../../base/files/data-files.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
+import { listSegments, readSegments } from '../../server/convert/segments/read-segments.ts';
+import type { JournalPage, JournalQuery } from '../../server/log/operations/read-journal.ts';
+import { type JournalEntry, JournalError } from '../../server/platform/audit/contract.ts';
+import { eventId } from '../../server/platform/audit/entry.ts';
+import { JournalFiles, type ReadOptions } from '../../server/platform/audit/journal/read-files.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 

@@ -1,8 +1,8 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
 
-import { printable } from '../../core/printable.ts';
-import { addressInWords } from '../../core/source-address.ts';
-import type { EventSummary } from '../../platform/audit/event-summary.ts';
+import { addressInWords } from '../../base/aws/source-address.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { EventSummary } from '../../server/platform/audit/event-summary.ts';
 
 export function eventLine(event: EventSummary): string {
   const mark = operatorLabel(event);

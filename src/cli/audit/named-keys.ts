@@ -3,11 +3,17 @@
  * pointed to that key. The alias's history comes from the journal. A running server is also asked for the current key,
  * because the alias may be older than the journal's retention.
  */
-import { didYouMean } from '../../core/did-you-mean.ts';
-import { parseKeyId } from '../../core/ids.ts';
-import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../custody/subject-name.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
-import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+
+import { parseKeyId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../server/custody/subject-name.ts';
+import type { JournalEntry } from '../../server/platform/audit/contract.ts';
+import {
+  type Envelope,
+  envelopeIncludes,
+  parseBody,
+  parseEnvelope,
+} from '../../server/platform/audit/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readJournal } from './journal.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import * as model from '../../core/shapes/lockholm.ts';
-import { rulesInWords } from '../../operator/custodians/words.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { rulesInWords } from '../../server/operator/custodians/words.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { printJson, printLines } from '../output.ts';

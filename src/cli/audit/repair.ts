@@ -2,26 +2,26 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
-import { refuseEarlierFolder } from '../../convert/earlier-folder.ts';
-import { HOME_REGION } from '../../core/ids.ts';
-import { ENTRY_LOST } from '../../platform/audit/entry.ts';
-import { createEncoder } from '../../platform/audit/event.ts';
-import type { Head } from '../../platform/audit/journal/format.ts';
-import { isIntact, repairSegment } from '../../platform/audit/journal/local/repair.ts';
+import { journalPath } from '../../base/files/data-files.ts';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
+import { actAsOwner } from '../../base/files/folder-owner.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { HOME_REGION } from '../../base/ids.ts';
+import { refuseEarlierFolder } from '../../server/convert/earlier-folder.ts';
+import { ENTRY_LOST } from '../../server/platform/audit/entry.ts';
+import { createEncoder } from '../../server/platform/audit/event.ts';
+import type { Head } from '../../server/platform/audit/journal/format.ts';
+import { isIntact, repairSegment } from '../../server/platform/audit/journal/local/repair.ts';
 import {
   blocksPath,
   readIndex,
   replaceSegment,
   segmentsIn,
-} from '../../platform/audit/journal/local/segments.ts';
-import { JournalFiles } from '../../platform/audit/journal/read-files.ts';
-import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
-import { lockDataFolder } from '../../platform/database/data-lock.ts';
-import { journalPath } from '../../platform/files/data-files.ts';
-import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
-import { actAsOwner } from '../../platform/files/folder-owner.ts';
-import { ignoreMissing } from '../../platform/files/missing-files.ts';
-import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+} from '../../server/platform/audit/journal/local/segments.ts';
+import { JournalFiles } from '../../server/platform/audit/journal/read-files.ts';
+import { lockholmEvent } from '../../server/platform/audit/lockholm-event.ts';
+import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';

@@ -1,9 +1,9 @@
 /** The checkpoint that `audit verify` saved last time: docs/internals/formats/log-tree.md, "Saved checkpoints". */
 import { resolve } from 'node:path';
-import { type Checkpoint, openCheckpoint } from '../../core/tlog/checkpoint.ts';
-import { TlogError } from '../../core/tlog/merkle.ts';
-import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../core/tlog/note.ts';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { writePrivateFile } from '../user-state.ts';
 

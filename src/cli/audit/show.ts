@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { printableJson } from '../../core/printable.ts';
-import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
-import { leafHash, parseEnvelope } from '../../platform/audit/entry.ts';
+import { printableJson } from '../../base/text/printable.ts';
+import { toCloudTrail } from '../../server/platform/audit/cloudtrail.ts';
+import type { JournalEntry } from '../../server/platform/audit/contract.ts';
+import { leafHash, parseEnvelope } from '../../server/platform/audit/entry.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { Failure } from '../failure.ts';

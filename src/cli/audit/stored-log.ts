@@ -1,12 +1,12 @@
 /** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
 import { existsSync } from 'node:fs';
-import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
-import { readTile } from '../../log/tree/bundle.ts';
-import { bundlesInFolder } from '../../log/tree/bundle-store.ts';
-import type { StoredLog } from '../../log/tree/verify.ts';
-import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../platform/audit/tree-rows.ts';
-import { storePath } from '../../platform/files/data-files.ts';
-import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
+import { storePath } from '../../base/files/data-files.ts';
+import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
+import { readTile } from '../../server/log/tree/bundle.ts';
+import { bundlesInFolder } from '../../server/log/tree/bundle-store.ts';
+import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../server/platform/audit/tree-rows.ts';
+import { RULES_ROW, rulesTable } from '../../server/platform/service/custodians/rules.ts';
+import type { StoredLog } from '../../verify/log/verify.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { findNode, firstRetained, readJournal } from './journal.ts';
@@ -39,7 +39,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
   await refuseEarlierFiles(data);
-  const { openUnverifiedRows } = await import('../../platform/database/sqlite/inspect.ts');
+  const { openUnverifiedRows } = await import('../../server/platform/database/sqlite/inspect.ts');
   const rows = openUnverifiedRows(storePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
   return {

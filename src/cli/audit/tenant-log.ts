@@ -1,10 +1,10 @@
 /** Reads an account's log over the wire, with the credentials of a tenant. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { didYouMean } from '../../core/did-you-mean.ts';
-import { parseKeyId } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
-import * as model from '../../core/shapes/lockholm.ts';
-import { abbreviatedKeyId } from '../../custody/subject-name.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { parseKeyId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { abbreviatedKeyId } from '../../server/custody/subject-name.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

@@ -1,7 +1,7 @@
 /** The keys that a user trusts when verifying a log or a report. */
 import type { Command } from 'commander';
-import { TlogError } from '../../core/tlog/merkle.ts';
-import type { VerifierKey } from '../../core/tlog/note.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import type { VerifierKey } from '../../base/tlog/note.ts';
 import { Failure } from '../failure.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 

@@ -1,19 +1,19 @@
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { printable } from '../../core/printable.ts';
-import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
-import { TlogError } from '../../core/tlog/merkle.ts';
-import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog/note.ts';
-import { TileTree } from '../../core/tlog/tiles.ts';
-import { HistoryFile } from '../../log/history/history-file.ts';
-import { requireExtendsSeen } from '../../log/tree/stored-tree.ts';
-import { parseEntry, verifyEntries } from '../../log/tree/verify.ts';
-import { JournalError } from '../../platform/audit/contract.ts';
-import { isOwnEvent, parseBody } from '../../platform/audit/entry.ts';
-import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
-import { headOf } from '../../platform/audit/tree-rows.ts';
-import { RowError } from '../../platform/database/rows-contract.ts';
+import { printable } from '../../base/text/printable.ts';
+import { openCheckpoint } from '../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import { parseVerifierKey, type VerifierKey, verifierKey } from '../../base/tlog/note.ts';
+import { TileTree } from '../../base/tlog/tiles.ts';
+import { HistoryFile } from '../../server/log/history/history-file.ts';
+import { requireExtendsSeen } from '../../server/log/tree/stored-tree.ts';
+import { JournalError } from '../../server/platform/audit/contract.ts';
+import { isOwnEvent, parseBody } from '../../server/platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
+import { headOf } from '../../server/platform/audit/tree-rows.ts';
+import { RowError } from '../../server/platform/database/rows-contract.ts';
+import { parseEntry, verifyEntries } from '../../verify/log/verify.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -123,7 +123,7 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
-  const approvals = new (await import('./approvals.ts')).ApprovalCheck(
+  const approvals = new (await import('../../verify/approvals/approvals.ts')).ApprovalCheck(
     checkpoint,
     log.rules ? [log.rules] : [],
   );
@@ -191,7 +191,7 @@ function describeGap(facts: unknown): string {
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
-  const { approvalLine } = await import('./approvals.ts');
+  const { approvalLine } = await import('../../verify/approvals/approvals.ts');
   const { Extends, Times, Witnesses } = result;
   const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
   printFacts([

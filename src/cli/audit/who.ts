@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import type { EventCount } from '../../core/shapes/lockholm.ts';
-import { addressInWords } from '../../core/source-address.ts';
-import { PERSON_HELP } from '../../custody/person-name.ts';
-import { SUBJECT_HELP } from '../../custody/subject-name.ts';
-import { isOwnerCopy } from '../../platform/audit/contract.ts';
-import { parseEvent } from '../../platform/audit/entry.ts';
-import { summarize } from '../../platform/audit/event-summary.ts';
+import type { EventCount } from '../../base/aws/shapes/lockholm.ts';
+import { addressInWords } from '../../base/aws/source-address.ts';
+import { PERSON_HELP } from '../../server/custody/person-name.ts';
+import { SUBJECT_HELP } from '../../server/custody/subject-name.ts';
+import { isOwnerCopy } from '../../server/platform/audit/contract.ts';
+import { parseEvent } from '../../server/platform/audit/entry.ts';
+import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { askServer } from '../operator-client.ts';

@@ -1,9 +1,9 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
 import type { Command } from 'commander';
-import { RepositoryCipher } from '../../backup/repository/cipher.ts';
-import { BucketClient } from '../../platform/bucket/client.ts';
-import type { BucketSettings } from '../../platform/bucket/settings.ts';
-import type { BackupKey, SealedPoint, SealState } from '../../seal/state.ts';
+import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
+import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import type { BucketSettings } from '../../server/platform/bucket/settings.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
 import { printNotice, quoteForShell } from '../output.ts';

@@ -1,5 +1,5 @@
 /** Describes the keys that the backups of an HSM cluster lack. */
-import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
+import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
 
 /** The maximum number of key ids in a message. */
 const NAMED = 5;

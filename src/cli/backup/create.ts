@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../backup/operations/describe-backup.ts';
+import type { BackupDescription } from '../../server/backup/operations/describe-backup.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';

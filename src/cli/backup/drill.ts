@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
-import type { DrillCounts } from '../../backup/drill-record.ts';
-import { isoTime } from '../../platform/service/operator/shapes.ts';
-import type { FindShares } from '../../seal/supervisor/backup-key.ts';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import type { FindShares } from '../../keys/seal/backup-key.ts';
+import type { DrillCounts } from '../../server/backup/drill-record.ts';
 import { Failure } from '../failure.ts';
 import { print, printFacts, printJson, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';

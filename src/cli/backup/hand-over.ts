@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
-import { printable } from '../../core/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';

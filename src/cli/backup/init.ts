@@ -1,10 +1,10 @@
 import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { newBackupId } from '../../backup/record.ts';
-import { initBucketRepository } from '../../backup/repository/bucket.ts';
-import { initRepository } from '../../backup/repository/folder.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { findOtherOwner } from '../../platform/files/folder-owner.ts';
+import { findOtherOwner } from '../../base/files/folder-owner.ts';
+import { newBackupId } from '../../server/backup/record.ts';
+import { initBucketRepository } from '../../server/backup/repository/bucket.ts';
+import { initRepository } from '../../server/backup/repository/folder.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { findInstalledFile } from '../init/layout.ts';
 import { print, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../backup/operations/describe-backup.ts';
+import type { BackupDescription } from '../../server/backup/operations/describe-backup.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';

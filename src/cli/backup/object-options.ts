@@ -1,13 +1,13 @@
 /** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
-import { messageOf } from '../../core/errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import {
   type BucketSettings,
   isBucketUrl,
   parseBucketUrl,
   parseEndpoint,
-} from '../../platform/bucket/settings.ts';
+} from '../../server/platform/bucket/settings.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';

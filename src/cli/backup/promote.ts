@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { PendingRestore } from '../../backup/restore/pending-restore.ts';
-import { printable } from '../../core/printable.ts';
-import { restoreCommand } from '../../hsm/client/address.ts';
-import type { OperatorOutput } from '../../platform/service/operator/api.ts';
+import { printable } from '../../base/text/printable.ts';
+import { restoreCommand } from '../../keys/hsm/client/address.ts';
+import type { PendingRestore } from '../../server/backup/restore/pending-restore.ts';
+import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';

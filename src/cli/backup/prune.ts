@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { repeat } from '../../core/repeat.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';

@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
-import { bucketRepository } from '../../backup/repository/bucket.ts';
-import type { PendingRestore } from '../../backup/restore/pending-restore.ts';
-import { printable } from '../../core/printable.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { isoTime } from '../../platform/service/operator/shapes.ts';
-import type { SealedPoint } from '../../seal/state.ts';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { SealedPoint } from '../../keys/seal/state.ts';
+import { bucketRepository } from '../../server/backup/repository/bucket.ts';
+import type { PendingRestore } from '../../server/backup/restore/pending-restore.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { addStoreOptions, connectToStore } from '../database.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { filesBeside } from '../init/layout.ts';
@@ -77,8 +77,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
       // These load the services, which the other commands do not need.
-      const { restoreBackup } = await import('../../backup/restore/restore.ts');
-      const { allTables: tables } = await import('../../operator/subsystems.ts');
+      const { restoreBackup } = await import('../../server/backup/restore/restore.ts');
+      const { allTables: tables } = await import('../../server/operator/subsystems.ts');
       const line = progressLine();
       let shown = 0;
       const showLosses = (losses: readonly string[]): void => {
@@ -142,7 +142,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
 /** Opens the database that a restore fills, and creates its schema. */
 export const connectToRestore = (url: string, passwordFile: string | null) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address),
+    (await import('../../server/platform/database/postgres/store.ts')).openPostgresStore(address),
   );
 
 /** Parses the value of `--at` into milliseconds since the epoch. Throws InvalidArgumentError. */

@@ -2,8 +2,8 @@
 
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { printableJson } from '../../core/printable.ts';
-import type { SignedFile } from '../../operator/custodians/documents.ts';
+import { printableJson } from '../../base/text/printable.ts';
+import type { SignedFile } from '../../verify/approvals/documents.ts';
 import { Failure } from '../failure.ts';
 import { printJson } from '../output.ts';
 

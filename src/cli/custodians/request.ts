@@ -1,10 +1,10 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
 import type { Command } from 'commander';
-import { unpadded } from '../../core/printable.ts';
-import type { SignedFile } from '../../operator/custodians/documents.ts';
-import type { DraftedRequest } from '../../operator/custodians/gate.ts';
-import type { ExactInput, OperatorName } from '../../platform/service/operator/api.ts';
+import { unpadded } from '../../base/text/printable.ts';
+import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
+import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
+import type { SignedFile } from '../../verify/approvals/documents.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callUnchecked } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';

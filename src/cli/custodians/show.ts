@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
-import { rulesInWords, settingsInWords } from '../../operator/custodians/words.ts';
-import { needsReview } from '../../platform/service/custodians/actions.ts';
-import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
+import { rulesInWords, settingsInWords } from '../../server/operator/custodians/words.ts';
+import { needsReview } from '../../server/platform/service/custodians/actions.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';

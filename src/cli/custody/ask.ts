@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
-import { answerParagraphs, assumptions, levelStyles } from '../../core/levels.ts';
-import { printable } from '../../core/printable.ts';
-import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../core/shapes/lockholm.ts';
-import { stepLines } from '../../custody/sentences.ts';
+import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../base/aws/shapes/lockholm.ts';
+import { printable } from '../../base/text/printable.ts';
+import { answerParagraphs, assumptions, levelStyles } from '../../custody/levels.ts';
+import { stepLines } from '../../server/custody/sentences.ts';
 import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
 import { paragraph } from '../text-layout.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../core/levels.ts';
-import { isUndeclared, setUpWords } from '../../core/set-up-words.ts';
-import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
+import type { CompareEncryptionResponse } from '../../base/aws/shapes/lockholm.ts';
+import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../custody/levels.ts';
+import { isUndeclared, setUpWords } from '../../custody/set-up-words.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { withTarget } from '../command-line.ts';
 import { print, printJson, quoteForShell } from '../output.ts';

@@ -3,10 +3,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import * as model from '../../core/shapes/lockholm.ts';
-import type { SharedApi } from '../../custody/api.ts';
-import type { ExactInput } from '../../platform/service/operator/api.ts';
-import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import type { SharedApi } from '../../server/custody/api.ts';
+import type { ExactInput } from '../../server/platform/service/operator/api.ts';
+import type { CustodyInput, CustodyOutput } from '../../server/services/lockholm/index.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';

@@ -1,7 +1,7 @@
 /** Writes declared facts into a settings file, and leaves everything else in it as it is, comments included. */
 import { chown, readFile, realpath, stat } from 'node:fs/promises';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
-import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /** An item of the setting `facts`, without its author and date. */

@@ -1,7 +1,7 @@
 /** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
 
-import { OWN_HARDWARE } from '../../core/laws.ts';
-import * as model from '../../core/shapes/lockholm.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { ApiClient } from '../api-client.ts';
 import type { ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

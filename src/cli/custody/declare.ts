@@ -1,10 +1,10 @@
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { OWN_HARDWARE } from '../../core/laws.ts';
-import { processUser } from '../../core/process-user.ts';
+import { processUser } from '../../base/processes/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
-import { loadSettings } from '../../settings/settings.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { loadSettings } from '../../server/settings/settings.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';

@@ -3,11 +3,11 @@
  * through the same function. docs/reference/custody.md, "What only people know".
  */
 import { hostname } from 'node:os';
-import { FIRST_ACCOUNT } from '../../core/ids.ts';
-import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../core/laws.ts';
-import { THIS } from '../../custody/collect/declared.ts';
-import { DATABASE, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/collect/names.ts';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
+import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/laws.ts';
+import { DATABASE, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/names.ts';
+import { THIS } from '../../server/custody/collect/declared.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { DeclarationsFile, DeclaredBy, DeclaredItem, Replacement } from './declarations-file.ts';
 import type { DeclaredNames } from './declared-names.ts';

@@ -1,10 +1,10 @@
 /** Checks the names in a declaration against the settings file and, if it is running, the server. */
 
-import { didYouMean } from '../../core/did-you-mean.ts';
-import { parseAccountId } from '../../core/ids.ts';
-import { builtInParties, OWNER } from '../../custody/collect/names.ts';
+import { parseAccountId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { TENANT } from '../../custody/facts.ts';
-import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
+import { builtInParties, OWNER } from '../../custody/names.ts';
+import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import type { DeclaredItem } from './declarations-file.ts';

@@ -1,8 +1,8 @@
 /** The output of `--details` for a subject: each question separately, the history of its key material, and its cost. */
-import { printable } from '../../core/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import { questions } from '../../custody/judge.ts';
-import type { LineageReport, SubjectReport } from '../../custody/report/report.ts';
-import { exposureLines, origins, verdictWords } from '../../custody/report/words.ts';
+import type { LineageReport, SubjectReport } from '../../server/custody/report/report.ts';
+import { exposureLines, origins, verdictWords } from '../../server/custody/report/words.ts';
 import { textTable, wrapText } from '../text-layout.ts';
 import { answersText } from './subject-text.ts';
 

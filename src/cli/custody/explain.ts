@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { ExplainCustodyResponse, Path, Question } from '../../core/shapes/lockholm.ts';
-import { joinWords, partyWords } from '../../custody/report/party-names.ts';
-import { stepLines } from '../../custody/sentences.ts';
+import type { ExplainCustodyResponse, Path, Question } from '../../base/aws/shapes/lockholm.ts';
+import { joinWords, partyWords } from '../../server/custody/report/party-names.ts';
+import { stepLines } from '../../server/custody/sentences.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';

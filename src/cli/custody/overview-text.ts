@@ -1,10 +1,15 @@
 /** All subjects at a glance. */
 
-import { findingsOf } from '../../custody/report/findings.ts';
-import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../../custody/report/overview.ts';
-import { namesOf } from '../../custody/report/party-names.ts';
-import type { SubjectReport } from '../../custody/report/report.ts';
-import { shortName } from '../../custody/report/words.ts';
+import { findingsOf } from '../../server/custody/report/findings.ts';
+import {
+  assumptionNotes,
+  COST_HEAD,
+  costSentence,
+  overviewOf,
+} from '../../server/custody/report/overview.ts';
+import { namesOf } from '../../server/custody/report/party-names.ts';
+import type { SubjectReport } from '../../server/custody/report/report.ts';
+import { shortName } from '../../server/custody/report/words.ts';
 import { paragraph, section, textTable } from '../text-layout.ts';
 
 const LABEL_WIDTH = 8;

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { AddedReceipt } from '../../services/cloudhsm/operator/add-export-receipt.ts';
+import type { AddedReceipt } from '../../server/services/cloudhsm/operator/add-export-receipt.ts';
 import { readInput } from '../hsm/files.ts';
 import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';

@@ -1,19 +1,19 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { printable } from '../../core/printable.ts';
-import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
-import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
-import { type PageExtras, reportPage } from '../../custody/html/page.ts';
+import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
+import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import { printable } from '../../base/text/printable.ts';
+import { breachesOf, type Condition, ConditionError, parseCondition } from '../../server/custody/fail-if.ts';
+import { type PageExtras, reportPage } from '../../server/custody/html/page.ts';
 import {
   assumptionNotes,
   summaryWords,
   withDistinctAliases,
   worstParty,
-} from '../../custody/report/overview.ts';
-import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
-import type { Report } from '../../custody/report/report.ts';
-import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
-import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+} from '../../server/custody/report/overview.ts';
+import { type PackedReport, packReport, unpackReport } from '../../server/custody/report/packed.ts';
+import type { Report } from '../../server/custody/report/report.ts';
+import { mergePages, signedReportFile } from '../../server/custody/report/signed.ts';
 import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';

@@ -1,8 +1,8 @@
 /** One subject on one screen: the answer for each of the main parties. */
-import { printable } from '../../core/printable.ts';
-import { askHint, shownAnswers } from '../../custody/report/overview.ts';
-import type { RatedParty, SubjectReport } from '../../custody/report/report.ts';
-import { aboutWords, shortName } from '../../custody/report/words.ts';
+import { printable } from '../../base/text/printable.ts';
+import { askHint, shownAnswers } from '../../server/custody/report/overview.ts';
+import type { RatedParty, SubjectReport } from '../../server/custody/report/report.ts';
+import { aboutWords, shortName } from '../../server/custody/report/words.ts';
 import { type Target, withTarget } from '../command-line.ts';
 import { paragraph, textTable, wrapText } from '../text-layout.ts';
 

@@ -1,11 +1,11 @@
 /** Formats the custody report for a terminal. */
 
-import { witnessSentence } from '../../custody/report/checkpoint.ts';
-import { crosswalk } from '../../custody/report/crosswalk.ts';
-import { legend, notices, receivers, validity } from '../../custody/report/footer.ts';
-import { COST_TITLE, groupAlike } from '../../custody/report/overview.ts';
-import { namesOf } from '../../custody/report/party-names.ts';
-import type { Report } from '../../custody/report/report.ts';
+import { witnessSentence } from '../../server/custody/report/checkpoint.ts';
+import { crosswalk } from '../../server/custody/report/crosswalk.ts';
+import { legend, notices, receivers, validity } from '../../server/custody/report/footer.ts';
+import { COST_TITLE, groupAlike } from '../../server/custody/report/overview.ts';
+import { namesOf } from '../../server/custody/report/party-names.ts';
+import type { Report } from '../../server/custody/report/report.ts';
 import {
   assumedWords,
   before,
@@ -14,7 +14,7 @@ import {
   supposition,
   UNDECLARED,
   undeclared,
-} from '../../custody/report/words.ts';
+} from '../../server/custody/report/words.ts';
 import type { Target } from '../command-line.ts';
 import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { parseVerifierKey } from '../../core/tlog/note.ts';
-import { checkpointAge } from '../../custody/report/checkpoint.ts';
-import { withDistinctAliases } from '../../custody/report/overview.ts';
-import { packReport } from '../../custody/report/packed.ts';
-import { mergePages, parseSignedReport, verifySignedReport } from '../../custody/report/signed.ts';
+import { parseVerifierKey } from '../../base/tlog/note.ts';
+import { checkpointAge } from '../../server/custody/report/checkpoint.ts';
+import { withDistinctAliases } from '../../server/custody/report/overview.ts';
+import { packReport } from '../../server/custody/report/packed.ts';
+import { mergePages, parseSignedReport, verifySignedReport } from '../../server/custody/report/signed.ts';
 import { checkWitnesses } from '../audit/saved-checkpoint.ts';
 import { addTrustOptions, failCheck, parseTrust, type TrustOptions, UNPINNED } from '../audit/trust.ts';
 import { print, printFacts, printJson } from '../output.ts';

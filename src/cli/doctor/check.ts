@@ -1,10 +1,10 @@
 /** Defines the input and the result of the checks of `lockholm doctor`. */
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { messageOf } from '../../core/errors.ts';
-import type { Status } from '../../operator/operations/get-status.ts';
-import type { SealState } from '../../seal/state.ts';
-import type { Settings } from '../../settings/settings.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { SealState } from '../../keys/seal/state.ts';
+import type { Status } from '../../server/operator/operations/get-status.ts';
+import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { quoteForShell } from '../output.ts';
 import type { Flags } from '../program.ts';

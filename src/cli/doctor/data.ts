@@ -2,12 +2,12 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseDocument } from 'yaml';
-import { readLastDrill } from '../../backup/drill-record.ts';
-import { DAY_MS } from '../../core/clock.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
-import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
-import type { Settings } from '../../settings/settings.ts';
+import { DAY_MS } from '../../base/clock.ts';
+import { isInMemory, shareDisk } from '../../base/files/disks.ts';
+import { openingSlots, otherSeals, type SealState } from '../../keys/seal/state.ts';
+import { readLastDrill } from '../../server/backup/drill-record.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import type { Settings } from '../../server/settings/settings.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from '../init/recovery-folder.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, needsServer, note, problem } from './check.ts';

@@ -1,8 +1,8 @@
 /** Checks that the server runs, would start again, and is watched. */
 import { BlockList, isIP } from 'node:net';
 import { dirname, join } from 'node:path';
-import { isLoopback } from '../../core/loopback.ts';
-import { processUser } from '../../core/process-user.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { processUser } from '../../base/processes/process-user.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, note, problem } from './check.ts';
 

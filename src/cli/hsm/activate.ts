@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { type Mode, modes } from '../../hsm/protocol/values.ts';
-import { HSM_PASSWORD } from '../../settings/hsm-variables.ts';
+import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
+import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';

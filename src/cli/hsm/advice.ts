@@ -1,14 +1,14 @@
 /** Converts errors of an HSM to messages that say what to do next. */
 
-import { RENEW_COMMAND } from '../../hsm/client/address.ts';
-import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
+import { RENEW_COMMAND } from '../../keys/hsm/client/address.ts';
+import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
 import {
   HsmError,
   type HsmErrorCode,
   NEEDS_TRUSTED_KEY,
   UNWRAPPED_TO_STAY,
-} from '../../hsm/protocol/errors.ts';
-import type { HsmState } from '../../hsm/protocol/values.ts';
+} from '../../keys/hsm/protocol/errors.ts';
+import type { HsmState } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
-import { HSM_CLUSTER_ID } from '../../settings/hsm-variables.ts';
+import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
+import { HSM_CLUSTER_ID } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';

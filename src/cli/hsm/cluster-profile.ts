@@ -1,9 +1,9 @@
 /** A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret. */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
-import { ignoreMissing } from '../../platform/files/missing-files.ts';
-import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../user-state.ts';

@@ -1,10 +1,10 @@
 /** Connects a command to all selected HSMs, or to the first one that is unlocked. */
-import { addressText } from '../../hsm/client/address.ts';
-import { HsmConnection } from '../../hsm/client/connection.ts';
-import type { Trust } from '../../hsm/client/trust.ts';
-import { IS_LOCKED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
-import { hsmStates } from '../../hsm/protocol/values.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
+import { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import type { Trust } from '../../keys/hsm/client/trust.ts';
+import { IS_LOCKED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
 import { checkPins } from './cluster-key/pins.ts';

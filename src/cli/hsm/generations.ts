@@ -2,8 +2,9 @@
  * Stores which generation of each HSM's store this user saw at the last login. If the store is older at the next
  * unlock, an attacker or a restore put old files back, and deleted users and keys may exist again.
  */
-import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
+
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { statePath, writePrivateFile } from '../user-state.ts';
 
 const HSM_ID = /^hsm-[0-9a-zA-Z]+$/;

@@ -1,6 +1,6 @@
 /** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
 import type { Command } from 'commander';
-import * as model from '../../core/shapes/lockholm.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { confirm } from '../confirm.ts';

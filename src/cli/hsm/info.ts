@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { addressText } from '../../hsm/client/address.ts';
-import { HsmConnection } from '../../hsm/client/connection.ts';
-import { expiryOf, identityFingerprint, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
-import { hsmStates, modes } from '../../hsm/protocol/values.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
+import { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { expiryOf, identityFingerprint, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { hsmStates, modes } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { print, printFacts } from '../output.ts';
 import { type Answer, setAnswerAction } from './answer.ts';

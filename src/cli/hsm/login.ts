@@ -1,10 +1,10 @@
 /** Every command logs in on its own. Sessions end with the command, and are never stored. */
 import { type Command, Option } from 'commander';
-import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { proveUnlockCode } from '../../hsm/client/unlock.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
-import { type UserRole, userRoles } from '../../hsm/protocol/values.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../settings/hsm-variables.ts';
+import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type ConnectedHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';

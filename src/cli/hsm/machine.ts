@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { OWN_HARDWARE } from '../../core/laws.ts';
-import * as model from '../../core/shapes/lockholm.ts';
-import { addressText } from '../../hsm/client/address.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
 import { ApiClient } from '../api-client.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';

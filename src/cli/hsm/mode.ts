@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type Mode, modes } from '../../hsm/protocol/values.ts';
+import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from './answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from './login.ts';
 

@@ -1,6 +1,6 @@
 /** Reads the new password of a user. */
 import type { Command } from 'commander';
-import { HSM_NEW_PASSWORD } from '../../settings/hsm-variables.ts';
+import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { passwordOption, readSecret } from './secrets.ts';
 
 export interface NewPasswordOptions {

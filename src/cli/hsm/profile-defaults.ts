@@ -1,9 +1,9 @@
 /** Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster. */
 import type { Command } from 'commander';
-import { addressText } from '../../hsm/client/address.ts';
-import type { HsmAddress } from '../../hsm/client/connection.ts';
-import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../settings/hsm-variables.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import {
   ADMIN,

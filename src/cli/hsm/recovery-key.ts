@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { createIdentity, identitiesIn, recipientOf } from '../../core/age.ts';
+import { createIdentity, identitiesIn, recipientOf } from '../../base/crypto/age.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { writePrivateFile } from '../user-state.ts';
 

@@ -1,7 +1,7 @@
 /** Roles in the words of cloudhsm-cli. */
 import { Option } from 'commander';
-import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { type UserRole, userRoles } from '../../hsm/protocol/values.ts';
+import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 
 const shown: Readonly<Record<UserRole, string>> = {

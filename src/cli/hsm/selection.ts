@@ -1,14 +1,14 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { CLOUDHSM_PORT } from '../../hsm/client/address.ts';
-import type { HsmAddress } from '../../hsm/client/connection.ts';
+import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import {
   HSM_ADDRESSES,
   HSM_CLUSTER_ID,
   HSM_CLUSTER_KEY,
   HSM_TRUST_ANCHOR,
-} from '../../settings/hsm-variables.ts';
+} from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { parsePath } from '../path-argument.ts';

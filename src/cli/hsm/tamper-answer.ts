@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type TamperAnswer, tamperAnswers } from '../../hsm/protocol/values.ts';
+import { type TamperAnswer, tamperAnswers } from '../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from './answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from './login.ts';
 

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { messageOf } from '../../core/errors.ts';
-import { unlock } from '../../hsm/client/unlock.ts';
-import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
-import { hsmStates } from '../../hsm/protocol/values.ts';
-import { HSM_UNLOCK_CODE } from '../../settings/hsm-variables.ts';
+import { messageOf } from '../../base/errors.ts';
+import { unlock } from '../../keys/hsm/client/unlock.ts';
+import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
+import { hsmStates } from '../../keys/hsm/protocol/values.ts';
+import { HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { type ConnectedHsm, withEachHsm } from './connect.ts';

@@ -4,10 +4,10 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import type { HsmAddress } from '../../hsm/client/connection.ts';
-import { spkiOf } from '../../hsm/protocol/chain.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
-import { ALPN } from '../../hsm/protocol/messages.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import { spkiOf } from '../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { ALPN } from '../../keys/hsm/protocol/messages.ts';
 
 const DEADLINE_MS = 10_000;
 

@@ -1,7 +1,7 @@
 /** Collects the answers of `lockholm init` from flags, a file and the terminal. */
 import { homedir } from 'node:os';
-import { messageOf } from '../../core/errors.ts';
-import { readYaml, type SettingInput, settingInput } from '../../settings/sources.ts';
+import { messageOf } from '../../base/errors.ts';
+import { readYaml, type SettingInput, settingInput } from '../../server/settings/sources.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';
 import { asUsageError } from '../settings-file.ts';

@@ -2,7 +2,7 @@
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { extname, join } from 'node:path';
-import { programFolder } from '../../core/program-file.ts';
+import { programFolder } from '../../base/program-file.ts';
 import { Failure } from '../failure.ts';
 import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';

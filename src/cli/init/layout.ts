@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { programFolder } from '../../core/program-file.ts';
+import { programFolder } from '../../base/program-file.ts';
 import { DEFAULT_FILE, isOwnFile, SYSTEM_FILE } from '../settings-file.ts';
 
 export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');

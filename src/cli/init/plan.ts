@@ -1,14 +1,14 @@
 /** Turns the answers into settings, facts and rules. Nothing here writes. */
 import { hostname } from 'node:os';
 import { Document } from 'yaml';
-import { messageOf } from '../../core/errors.ts';
-import { assertDefined } from '../../core/ids.ts';
-import { isLoopback } from '../../core/loopback.ts';
-import { processUser } from '../../core/process-user.ts';
-import { THIS } from '../../custody/collect/declared.ts';
-import { parseRules } from '../../operator/custodians/rules-file.ts';
-import { coveredActions, type Rules } from '../../platform/service/custodians/rules.ts';
-import { loadSettings, type Settings } from '../../settings/settings.ts';
+import { messageOf } from '../../base/errors.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { processUser } from '../../base/processes/process-user.ts';
+import { THIS } from '../../server/custody/collect/declared.ts';
+import { coveredActions, type Rules } from '../../server/platform/service/custodians/rules.ts';
+import { loadSettings, type Settings } from '../../server/settings/settings.ts';
+import { parseRules } from '../../verify/approvals/rules-file.ts';
 import { DeclarationsFile } from '../custody/declarations-file.ts';
 import { declareAnswers } from '../custody/declared-answers.ts';
 import { DeclaredNames } from '../custody/declared-names.ts';

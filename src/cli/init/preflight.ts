@@ -7,15 +7,15 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
-import { messageOf } from '../../core/errors.ts';
-import { isFor } from '../../operator/tls/remote-endpoint.ts';
-import { checkServerFiles } from '../../operator/tls/tls.ts';
-import { BucketClient } from '../../platform/bucket/client.ts';
-import { type BucketSettings, isBucketUrl } from '../../platform/bucket/settings.ts';
-import { existingPart, isInMemory, isWithin } from '../../platform/files/disks.ts';
-import { backupBucket } from '../../settings/backup.ts';
-import { loadSettings, namedFiles, type Settings } from '../../settings/settings.ts';
-import { settingRows } from '../../settings/table.ts';
+import { messageOf } from '../../base/errors.ts';
+import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
+import { isFor } from '../../server/operator/tls/remote-endpoint.ts';
+import { checkServerFiles } from '../../server/operator/tls/tls.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import { type BucketSettings, isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { backupBucket } from '../../server/settings/backup.ts';
+import { loadSettings, namedFiles, type Settings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
 import { connectToStore } from '../database.ts';
 import { findDataBeside } from '../doctor/data.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -65,7 +65,8 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   await requireFreePorts(plan);
   if (settings.store !== null && !existsSync(settings.seal))
     await requireNewDatabase(settings.store, settings);
-  const objects = settings.objects && (await import('../../services/s3/index.ts')).contentBucketOf(settings);
+  const objects =
+    settings.objects && (await import('../../server/services/s3/index.ts')).contentBucketOf(settings);
   for (const bucket of [backupBucket(settings), objects])
     if (isNew && bucket) await checkBucket(bucket, isDryRun);
 }
@@ -186,7 +187,7 @@ function checkCertificate({ settings, url }: Plan): void {
 
 const requireNewDatabase = (url: string, { storePasswordFile }: Settings): Promise<void> =>
   connectToStore(url, storePasswordFile, async (address) => {
-    const { isNewDatabase } = await import('../../platform/database/postgres/migrate.ts');
+    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
     if (!(await isNewDatabase(address)))
       throw refusal(`${url} already belongs to a server. To add a node to it, use --another-node.`);
   });

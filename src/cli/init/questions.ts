@@ -2,15 +2,15 @@
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import { OWN_HARDWARE } from '../../core/laws.ts';
-import { processUser } from '../../core/process-user.ts';
-import { parseSshKey } from '../../core/ssh-signature.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
-import { integer, oneOf, path } from '../../settings/parsers.ts';
-import { NotAllowed } from '../../settings/problems.ts';
-import type { SettingRow } from '../../settings/row.ts';
-import { settingRows } from '../../settings/table.ts';
+import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
+import { processUser } from '../../base/processes/process-user.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
+import { integer, oneOf, path } from '../../server/settings/parsers.ts';
+import { NotAllowed } from '../../server/settings/problems.ts';
+import type { SettingRow } from '../../server/settings/row.ts';
+import { settingRows } from '../../server/settings/table.ts';
 import { lawsIn, listOf } from '../custody/declared-answers.ts';
 import { defaultPlaces, layoutFor } from './layout.ts';
 

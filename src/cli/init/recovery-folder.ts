@@ -3,8 +3,8 @@
  * password that the settings name. `lockholm init` copies them to the recovery folder, `lockholm doctor` compares the
  * copies, and `lockholm init --restore` puts them back.
  */
-import { namedFilesByName, type Settings } from '../../settings/settings.ts';
-import { settingRows } from '../../settings/table.ts';
+import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
 import { DEFAULT_FILE } from '../settings-file.ts';
 
 export const SEAL_COPY = 'seal';

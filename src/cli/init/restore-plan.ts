@@ -1,12 +1,12 @@
 /** Works out what `lockholm init --restore` has to do on this machine. Nothing here writes. */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
-import { findUntrustedPart } from '../../core/trusted-path.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { storePath } from '../../platform/files/data-files.ts';
-import { isMountPoint } from '../../platform/files/disks.ts';
-import { loadSettings, type Settings } from '../../settings/settings.ts';
+import { storePath } from '../../base/files/data-files.ts';
+import { isMountPoint } from '../../base/files/disks.ts';
+import { findUntrustedPart } from '../../base/files/trusted-path.ts';
+import { readPendingRestore } from '../../server/backup/restore/pending-restore.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { connectToStore } from '../database.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { asUsageError } from '../settings-file.ts';
@@ -110,10 +110,10 @@ async function findSource(settings: Settings): Promise<RestorePlan['source']> {
 /** Whether the database has the rows of a server, other than those that an interrupted restore into `data` has loaded. */
 const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
   connectToStore(url, passwordFile, async (address) => {
-    const { isNewDatabase } = await import('../../platform/database/postgres/migrate.ts');
-    const { Database } = await import('../../platform/database/postgres/database.ts');
-    const { hasData } = await import('../../platform/database/postgres/loader.ts');
-    const { partialFolder } = await import('../../backup/restore/partial-folder.ts');
+    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+    const { Database } = await import('../../server/platform/database/postgres/database.ts');
+    const { hasData } = await import('../../server/platform/database/postgres/loader.ts');
+    const { partialFolder } = await import('../../server/backup/restore/partial-folder.ts');
     if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
     const database = new Database(address);
     return hasData(database).finally(() => database.close());

@@ -1,12 +1,12 @@
 /** Formats the summary that `lockholm init` prints at its end. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { SLOT_HOLDERS } from '../../custody/collect/names.ts';
-import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
-import { authorityKeyPath } from '../../operator/tls/authority-files.ts';
-import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { shareDisk } from '../../platform/files/disks.ts';
-import { REQUEST_DAYS } from '../../platform/service/custodians/actions.ts';
+import { shareDisk } from '../../base/files/disks.ts';
+import { SLOT_HOLDERS } from '../../custody/names.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/seal-steps.ts';
+import { authorityKeyPath } from '../../server/operator/tls/authority-files.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { REQUEST_DAYS } from '../../server/platform/service/custodians/actions.ts';
 import { findDataBeside } from '../doctor/data.ts';
 import { print, printTable, quoteForShell } from '../output.ts';
 import { findSettingsFile } from '../settings-file.ts';

@@ -1,10 +1,10 @@
 /** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
-import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
-import type { HsmAddress } from '../../hsm/client/connection.ts';
-import { randomPassword } from '../../hsm/client/password.ts';
-import { userRoles } from '../../hsm/protocol/values.ts';
-import { isOwnAddress } from '../../hsm-host/own-address.ts';
-import { HSM_PASSWORD } from '../../settings/hsm-variables.ts';
+import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
+import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import { randomPassword } from '../../keys/hsm/client/password.ts';
+import { userRoles } from '../../keys/hsm/protocol/values.ts';
+import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
+import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import {

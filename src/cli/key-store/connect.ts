@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { ADMIN } from '../hsm/cluster-profile.ts';

@@ -1,9 +1,9 @@
 /** External key stores: docs/use/external-key-store.md. */
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError } from 'commander';
-import { messageOf } from '../../core/errors.ts';
-import { assertDefined } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import { messageOf } from '../../base/errors.ts';
+import { assertDefined } from '../../base/ids.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

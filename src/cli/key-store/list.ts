@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
-import type { CustomKeyStoresListEntry as Store } from '../../core/shapes/kms.ts';
-import { UNLOCK_COMMAND } from '../../hsm/client/address.ts';
-import { expiryOf } from '../../hsm/protocol/chain.ts';
+import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
+import type { CustomKeyStoresListEntry as Store } from '../../base/aws/shapes/kms.ts';
+import { UNLOCK_COMMAND } from '../../keys/hsm/client/address.ts';
+import { expiryOf } from '../../keys/hsm/protocol/chain.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { expiryText, expiryWarning } from '../hsm/certificate/expiry.ts';

@@ -1,7 +1,7 @@
 /** The options that say on which machines a store's secrets and HSMs are. */
 import { type Command, Option } from 'commander';
-import { type SecretsLocation, secretsLocations } from '../../core/secrets-tag.ts';
-import * as model from '../../core/shapes/lockholm.ts';
+import { type SecretsLocation, secretsLocations } from '../../base/aws/secrets-tag.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
 import type { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';

@@ -1,11 +1,11 @@
 /** Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that join. */
-import type * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
-import { addressText } from '../../hsm/client/address.ts';
-import { type HsmAddress, HsmConnection } from '../../hsm/client/connection.ts';
-import { unlock } from '../../hsm/client/unlock.ts';
-import { identityFingerprint } from '../../hsm/protocol/chain.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
-import { type HsmState, hsmStates } from '../../hsm/protocol/values.ts';
+import type * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
+import { type HsmAddress, HsmConnection } from '../../keys/hsm/client/connection.ts';
+import { unlock } from '../../keys/hsm/client/unlock.ts';
+import { identityFingerprint } from '../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import { type HsmState, hsmStates } from '../../keys/hsm/protocol/values.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { adviseOnError } from '../hsm/advice.ts';

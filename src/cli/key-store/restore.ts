@@ -5,10 +5,10 @@
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
-import { SECRETS_TAG, secretsTagCommand } from '../../core/secrets-tag.ts';
-import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
-import * as model from '../../core/shapes/lockholm.ts';
-import { addressText } from '../../hsm/client/address.ts';
+import { SECRETS_TAG, secretsTagCommand } from '../../base/aws/secrets-tag.ts';
+import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { addressText } from '../../keys/hsm/client/address.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { confirm } from '../confirm.ts';

@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
-import type { SecretsLocation } from '../../core/secrets-tag.ts';
-import { isOwnAddress } from '../../hsm-host/own-address.ts';
+import type { SecretsLocation } from '../../base/aws/secrets-tag.ts';
+import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**

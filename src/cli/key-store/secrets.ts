@@ -1,8 +1,8 @@
 /** Reads a cluster's secrets from the folder that `key-store create` wrote, or from a copy of it. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { readFileIfExists } from '../../platform/files/durable-file.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../settings/hsm-variables.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ADMIN, anchorPath, existingFile } from '../hsm/cluster-profile.ts';
 import { type RecoveryKey, recoveryKeysIn } from '../hsm/recovery-key.ts';

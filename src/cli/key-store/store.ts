@@ -1,6 +1,7 @@
 /** Finds and disconnects custom key stores. */
-import { assertDefined } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
+
+import * as kms from '../../base/aws/shapes/kms.ts';
+import { assertDefined } from '../../base/ids.ts';
 import type { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';

@@ -1,8 +1,8 @@
 /** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
 import { isDeepStrictEqual } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
-import { administratorActions, userActions } from '../../core/key-roles.ts';
-import * as kms from '../../core/shapes/kms.ts';
+import { administratorActions, userActions } from '../../base/aws/key-roles.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
 import { showStep } from '../task.ts';
 import { aliasTaken, type Key } from './named-key.ts';

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { parseKeyId } from '../../core/ids.ts';
+import { parseKeyId } from '../../base/ids.ts';
 
 export const KEY_HELP = 'the name, id or ARN of the KMS key';
 

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import * as kms from '../../core/shapes/kms.ts';
-import * as model from '../../core/shapes/lockholm.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { findExternalStore } from '../key-store/external.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { wrapMaterial } from '../../core/import-wrapping.ts';
+import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { readInput } from '../hsm/files.ts';

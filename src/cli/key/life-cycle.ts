@@ -1,7 +1,7 @@
 /** `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up first. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { assertDefined } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import { assertDefined } from '../../base/ids.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';

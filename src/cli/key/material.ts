@@ -1,7 +1,8 @@
 /** The two calls that import key material into KMS. */
-import { assertDefined } from '../../core/ids.ts';
-import { crossesNetworkInClear } from '../../core/loopback.ts';
-import * as kms from '../../core/shapes/kms.ts';
+
+import * as kms from '../../base/aws/shapes/kms.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { crossesNetworkInClear } from '../../base/net/loopback.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { showStep } from '../task.ts';

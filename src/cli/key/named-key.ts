@@ -1,7 +1,7 @@
 /** Creates a KMS key with an alias. The alias comes last, so applications never find a key that is half set up. */
 import { rm } from 'node:fs/promises';
-import { assertDefined } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import { assertDefined } from '../../base/ids.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { ignoreError, showStep, type TaskResult, withTaskLock } from '../task.ts';

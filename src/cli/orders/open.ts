@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
-import { messageOf } from '../../core/errors.ts';
-import type { OperatorInput } from '../../platform/service/operator/api.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { OperatorInput } from '../../server/platform/service/operator/api.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';

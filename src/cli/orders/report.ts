@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import type { OrderDescription } from '../../orders/operations/describe-orders.ts';
+import type { OrderDescription } from '../../server/orders/operations/describe-orders.ts';
 import { printJson, printNotice, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { listOrders } from './list.ts';

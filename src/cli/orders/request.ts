@@ -4,7 +4,7 @@ import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
-import { parseSshKey } from '../../core/ssh-signature.ts';
+import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { createFile, readText } from '../custodians/files.ts';
 import { draftRequest, type RequestOptions, showFile } from '../custodians/request.ts';
 import { fetchCustodians } from '../custodians/show.ts';

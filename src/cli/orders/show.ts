@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { ItemDescription, OrderDescription } from '../../orders/operations/describe-orders.ts';
-import type { OperatorOutput } from '../../platform/service/operator/api.ts';
+import type { ItemDescription, OrderDescription } from '../../server/orders/operations/describe-orders.ts';
+import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson, printLines } from '../output.ts';

@@ -2,12 +2,12 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { findDuplicateKey } from '../../core/duplicate-key.ts';
-import { messageOf } from '../../core/errors.ts';
-import { printable } from '../../core/printable.ts';
-import { SchemaError } from '../../core/schema.ts';
-import { type DecisionResult, decideCase } from '../../platform/auth/policy/decision-case.ts';
-import { PolicyError } from '../../platform/auth/policy/document.ts';
+import { messageOf } from '../../base/errors.ts';
+import { findDuplicateKey } from '../../base/text/duplicate-key.ts';
+import { printable } from '../../base/text/printable.ts';
+import { SchemaError } from '../../base/text/schema.ts';
+import { PolicyError } from '../../policy/document.ts';
+import { type DecisionResult, decideCase } from '../../server/platform/auth/decision-case.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 

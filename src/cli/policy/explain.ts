@@ -1,9 +1,12 @@
 import type { Command } from 'commander';
-import type { DecidingStatement } from '../../core/call.ts';
-import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
-import { type DecisionExplanation, explainDecision } from '../../platform/audit/decision-explanation.ts';
-import { parseEnvelope } from '../../platform/audit/entry.ts';
-import { policyKindNames } from '../../platform/auth/policy/explain.ts';
+import type { DecidingStatement } from '../../base/aws/call.ts';
+import { policyKindNames } from '../../policy/explain.ts';
+import { isOwnerCopy, type JournalEntry } from '../../server/platform/audit/contract.ts';
+import {
+  type DecisionExplanation,
+  explainDecision,
+} from '../../server/platform/audit/decision-explanation.ts';
+import { parseEnvelope } from '../../server/platform/audit/entry.ts';
 import { lastEntries } from '../audit/journal.ts';
 import { addJournalAdvice } from '../audit/tail.ts';
 import { Failure } from '../failure.ts';

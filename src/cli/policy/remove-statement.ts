@@ -1,6 +1,6 @@
 /** Removes Allow statements from the policy of a key, bucket or role through the public APIs. Advice names it. */
 import type { Command } from 'commander';
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';

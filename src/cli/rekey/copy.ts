@@ -1,9 +1,9 @@
 /** Copies one object onto itself under another key. Every write has If-Match, so a concurrent write always survives. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
-import { retry } from '../../core/retry.ts';
-import { parseXml, writeXml } from '../../platform/api/rest-xml/xml.ts';
-import { s3Path } from '../../platform/bucket/s3-wire.ts';
+import { retry } from '../../base/scheduling/retry.ts';
+import { parseXml, writeXml } from '../../server/platform/api/rest-xml/xml.ts';
+import { s3Path } from '../../server/platform/bucket/s3-wire.ts';
 import { type ApiClient, ApiFailure, type ApiReply } from '../api-client.ts';
 import { headOf, KEY_ID, lockOf, SSE, tagsOf, textOf, UNTIL, type Version } from './objects.ts';
 

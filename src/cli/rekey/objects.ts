@@ -1,6 +1,6 @@
 /** Reads the versions of a bucket, and their tags and locks, through the S3 API. */
 import type { IncomingHttpHeaders } from 'node:http';
-import { parseLongXml, parseXml, type XmlNode } from '../../platform/api/rest-xml/xml.ts';
+import { parseLongXml, parseXml, type XmlNode } from '../../server/platform/api/rest-xml/xml.ts';
 import { type ApiClient, ApiFailure, type S3Request } from '../api-client.ts';
 
 export const SSE = 'x-amz-server-side-encryption';

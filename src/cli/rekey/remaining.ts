@@ -1,5 +1,5 @@
 /** Finds what still depends on other keys after `lockholm key rekey`, and until when. */
-import * as kms from '../../core/shapes/kms.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiFailure } from '../api-client.ts';
 import type { CopyPlan } from './copy.ts';
 import { documentOf, HOLD, headOf, KEY_ID, listVersions, type Scope, textOf, UNTIL } from './objects.ts';

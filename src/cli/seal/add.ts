@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import type { NewSlot } from '../../seal/state.ts';
+import type { NewSlot } from '../../keys/seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';

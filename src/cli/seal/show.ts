@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type SealState, type SlotState, slotInWords, waitingFor } from '../../seal/state.ts';
+import { type SealState, type SlotState, slotInWords, waitingFor } from '../../keys/seal/state.ts';
 import { EXIT_FAILURE } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';

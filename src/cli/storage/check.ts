@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { StorageCheckDescription } from '../../services/s3/operator/storage-check.ts';
+import type { StorageCheckDescription } from '../../server/services/s3/operator/storage-check.ts';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { print, printJson, printLines, printNotice } from '../output.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { StorageUsage } from '../../operator/accounts/get-storage-usage.ts';
+import type { StorageUsage } from '../../server/operator/accounts/get-storage-usage.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { type Command, InvalidArgumentError } from 'commander';
-import { relay } from '../../volume-host/nbd/relay.ts';
+import { relay } from '../../keys/volume-host/nbd/relay.ts';
 import { Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';

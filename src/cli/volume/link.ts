@@ -1,10 +1,10 @@
 /** The connections of `volume connect` to one attachment of a volume. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '../../core/errors.ts';
-import { exponentialBackoff } from '../../core/retry.ts';
-import * as lockholm from '../../core/shapes/lockholm.ts';
-import type { Channel } from '../../volume-host/nbd/channel.ts';
-import { dial, goOption, type NbdTarget, type OptionRequest } from '../../volume-host/nbd/dial.ts';
+import * as lockholm from '../../base/aws/shapes/lockholm.ts';
+import { messageOf } from '../../base/errors.ts';
+import { exponentialBackoff } from '../../base/scheduling/retry.ts';
+import type { Channel } from '../../keys/volume-host/nbd/channel.ts';
+import { dial, goOption, type NbdTarget, type OptionRequest } from '../../keys/volume-host/nbd/dial.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import type { ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';

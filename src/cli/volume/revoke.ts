@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import * as lockholm from '../../core/shapes/lockholm.ts';
+import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
 import { print, printJson } from '../output.ts';

@@ -1,5 +1,5 @@
 /** The `aws kms` commands that the user runs at the provider, as lines to print. Each group works in a new shell. */
-import type { XksProxy } from '../../core/shapes/xks.ts';
+import type { XksProxy } from '../../base/aws/shapes/xks.ts';
 import { quoteForShell } from '../output.ts';
 
 const fromFile = (file: string): string => `--cli-input-json ${quoteForShell(`file://${file}`)}`;

@@ -2,8 +2,8 @@
 import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { messageOf } from '../../core/errors.ts';
-import * as xks from '../../core/shapes/xks.ts';
+import * as xks from '../../base/aws/shapes/xks.ts';
+import { messageOf } from '../../base/errors.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';

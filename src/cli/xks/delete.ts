@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import * as xks from '../../core/shapes/xks.ts';
+import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { print } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';

@@ -1,10 +1,10 @@
 /** `add-key` and `remove-key`. */
 
 import { type Command, Option } from 'commander';
-import { assertDefined } from '../../core/ids.ts';
-import * as kms from '../../core/shapes/kms.ts';
-import * as xks from '../../core/shapes/xks.ts';
-import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import * as xks from '../../base/aws/shapes/xks.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { XKS_PRINCIPAL } from '../../server/platform/auth/principal-of.ts';
 import { ApiClient } from '../api-client.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
 import { parseKeyArgument } from '../key/alias.ts';

@@ -1,5 +1,5 @@
 /** Rule 19: the parties that an authority can compel. */
-import { type Law, lawsOverlap, parseLaw } from '../../core/laws.ts';
+import { type Law, lawsOverlap, parseLaw } from '../laws.ts';
 import type { World } from './clause.ts';
 
 /**

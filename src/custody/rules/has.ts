@@ -1,6 +1,7 @@
 /** Rules 7 to 12: who has a secret. */
-import { ANYBODY } from '../collect/names.ts';
+
 import { CLEAR, type FactOf } from '../facts.ts';
+import { ANYBODY } from '../names.ts';
 import { has, inside, joined, member, type Rule, reach, reads, ruleNumbers, type World } from './clause.ts';
 
 /** 7 has(C,X) :- keeper(P,X), P in C. Every coalition includes anybody (rule 25). */

@@ -1,6 +1,7 @@
 /** Rules 20 and 21: material that somebody unknown may hold, and material that nobody holds. */
-import { ANYBODY } from '../collect/names.ts';
+
 import type { FactOf } from '../facts.ts';
+import { ANYBODY } from '../names.ts';
 import { has, member, type Rule, ruleNumbers, type World } from './clause.ts';
 
 /** The party that may hold material of unknown origin. */

@@ -1,15 +1,15 @@
 /** The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the console. */
 
-import { cloneExports } from '../../core/clone-exports.ts';
-import type { HttpHead } from '../../core/http-head.ts';
-import { isLoopback } from '../../core/loopback.ts';
-import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
-import type { Reply } from '../../platform/api/protocol.ts';
-import type { Authenticator } from '../../platform/auth/authenticator.ts';
-import { services } from '../../services/index.ts';
-import { CONSOLE_ADDRESS } from '../../settings/console.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { explainListenError, ListenError, listenOn, localEndpoint } from '../endpoint.ts';
+import type { HttpHead } from '../../base/net/http-head.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { cloneExports } from '../../base/processes/clone-exports.ts';
+import { HttpListener, type ListenerOptions } from '../platform/api/http/listener.ts';
+import type { Reply } from '../platform/api/protocol.ts';
+import type { Authenticator } from '../platform/auth/authenticator.ts';
+import { services } from '../services/index.ts';
+import { CONSOLE_ADDRESS } from '../settings/console.ts';
+import type { Settings } from '../settings/settings.ts';
+import { explainListenError, ListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import type { ConsoleConfig } from './config.ts';
 import { consoleProtocols } from './protocols.ts';
 import { ConsoleSite, securityHeaders } from './site.ts';

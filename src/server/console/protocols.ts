@@ -1,12 +1,12 @@
 /** Narrows the API to what the console's origin may carry (docs/internals/decisions/console.md). */
-import { accessDenied, ServiceError } from '../../core/errors.ts';
-import type { HttpHead } from '../../core/http-head.ts';
-import type { Protocol, Reply, Route } from '../../platform/api/protocol.ts';
-import type { BoundOperation } from '../../platform/api/services.ts';
-import type { Authenticator } from '../../platform/auth/authenticator.ts';
-import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
-import { isPresigned } from '../../platform/auth/sigv4/presigned.ts';
-import type { ServiceDefinition } from '../../platform/service/definition.ts';
+import { accessDenied, ServiceError } from '../../base/errors.ts';
+import type { HttpHead } from '../../base/net/http-head.ts';
+import type { Protocol, Reply, Route } from '../platform/api/protocol.ts';
+import type { BoundOperation } from '../platform/api/services.ts';
+import type { Authenticator } from '../platform/auth/authenticator.ts';
+import { CONSOLE_TOKEN } from '../platform/auth/sigv4/console-keys.ts';
+import { isPresigned } from '../platform/auth/sigv4/presigned.ts';
+import type { ServiceDefinition } from '../platform/service/definition.ts';
 
 /** A browser never sends this header when it follows a link, submits a form or loads a frame. */
 const isSignedInHeader = (head: HttpHead): boolean =>

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { HttpHead } from '../../core/http-head.ts';
-import { programFolder } from '../../core/program-file.ts';
-import type { Reply } from '../../platform/api/protocol.ts';
+import type { HttpHead } from '../../base/net/http-head.ts';
+import { programFolder } from '../../base/program-file.ts';
+import type { Reply } from '../platform/api/protocol.ts';
 import type { ConsoleConfig } from './config.ts';
 
 /** The same path in a clone and in an installation. */

@@ -2,26 +2,26 @@
 
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
-import { captureGraceMs } from '../../backup/problems.ts';
-import { bucketRepository } from '../../backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../backup/repository/cipher.ts';
-import { type Restored, restoreBackup } from '../../backup/restore/restore.ts';
+import { openDataFolder } from '../../base/files/data-folder.ts';
+import { findOtherOwner } from '../../base/files/folder-owner.ts';
+import { MIB } from '../../base/lru-cache.ts';
 import type { DrillOptions, DrillResult } from '../../cli/backup/drill.ts';
-import { MIB } from '../../core/lru-cache.ts';
-import { allTables } from '../../operator/subsystems.ts';
-import { BucketClient } from '../../platform/bucket/client.ts';
-import { openDataFolder } from '../../platform/files/data-folder.ts';
-import { findOtherOwner } from '../../platform/files/folder-owner.ts';
-import { backupKeyFrom, requireOpenSeal } from '../../seal/supervisor/backup-key.ts';
-import { requireOpensPoint } from '../../seal/supervisor/restore-check.ts';
-import type { ServerSeal } from '../../seal/supervisor/server-seal.ts';
-import { backupBucket } from '../../settings/backup.ts';
-import { loadSettings, type Settings } from '../../settings/settings.ts';
-import { DRILL_ARGUMENT } from '../ipc.ts';
-import { frontProgram } from '../serve.ts';
-import { startSupervisor } from '../supervisor.ts';
-import { createScratch } from './scratch.ts';
+import { backupKeyFrom, requireOpenSeal } from '../../keys/seal/backup-key.ts';
+import { requireOpensPoint } from '../../keys/seal/restore-check.ts';
+import type { ServerSeal } from '../../keys/seal/server-seal.ts';
+import { type DrillCounts, recordDrill } from '../backup/drill-record.ts';
+import { captureGraceMs } from '../backup/problems.ts';
+import { bucketRepository } from '../backup/repository/bucket.ts';
+import { RepositoryCipher } from '../backup/repository/cipher.ts';
+import { type Restored, restoreBackup } from '../backup/restore/restore.ts';
+import { allTables } from '../operator/subsystems.ts';
+import { BucketClient } from '../platform/bucket/client.ts';
+import { backupBucket } from '../settings/backup.ts';
+import { loadSettings, type Settings } from '../settings/settings.ts';
+import { DRILL_ARGUMENT } from '../startup/ipc.ts';
+import { createScratch } from '../supervisor/drill-scratch.ts';
+import { frontProgram } from '../supervisor/serve.ts';
+import { startSupervisor } from '../supervisor/supervisor.ts';
 
 /**
  * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less.

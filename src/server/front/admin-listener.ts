@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { healthReply } from '../../platform/api/http/http-replies.ts';
-import type { Reply } from '../../platform/api/protocol.ts';
-import type { ListenAddress } from '../../settings/settings.ts';
-import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
+import { healthReply } from '../platform/api/http/http-replies.ts';
+import type { Reply } from '../platform/api/protocol.ts';
+import type { ListenAddress } from '../settings/settings.ts';
+import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import { startMetrics } from './metrics.ts';
 import type { MonitoredFront } from './monitoring.ts';
 

@@ -1,20 +1,20 @@
 /** Connects the conversion of the journal with the tree and the backup. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { keepSegmentHeaders } from '../../backup/write/journal-segments.ts';
-import { checkEarlierJournal, convertJournal } from '../../convert/journal.ts';
-import type { Leaves } from '../../convert/segments/check-segments.ts';
-import type { Log } from '../../core/log.ts';
-import { TileTree } from '../../core/tlog/tiles.ts';
-import { readTile } from '../../log/tree/bundle.ts';
-import { type BundleStore, bundlesInDatabase, bundlesInFolder } from '../../log/tree/bundle-store.ts';
-import type { JournalStore } from '../../platform/audit/journal/store.ts';
-import { headOf, TREE_ROW, treeTable } from '../../platform/audit/tree-rows.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
-import type { LogAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
-import type { SqliteStore } from '../../platform/database/sqlite/store.ts';
-import { journalPath, nodePath } from '../../platform/files/data-files.ts';
-import type { StartContext } from '../../settings/start-context.ts';
+import { journalPath, nodePath } from '../../base/files/data-files.ts';
+import type { Log } from '../../base/log.ts';
+import { TileTree } from '../../base/tlog/tiles.ts';
+import { keepSegmentHeaders } from '../backup/write/journal-segments.ts';
+import { checkEarlierJournal, convertJournal } from '../convert/journal.ts';
+import type { Leaves } from '../convert/segments/check-segments.ts';
+import { readTile } from '../log/tree/bundle.ts';
+import { type BundleStore, bundlesInDatabase, bundlesInFolder } from '../log/tree/bundle-store.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
+import { headOf, TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { LogAuthenticator, Rows } from '../platform/database/rows-contract.ts';
+import type { SqliteStore } from '../platform/database/sqlite/store.ts';
+import type { StartContext } from '../settings/start-context.ts';
 
 interface ConvertingFront extends StartContext {
   readonly journalStore: JournalStore;

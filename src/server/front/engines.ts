@@ -1,11 +1,11 @@
 /** Connects the front to the engines, and passes on the status that the supervisor reports. */
 import type { Socket } from 'node:net';
-import type { Log } from '../../core/log.ts';
-import { EngineClient } from '../../engine/protocol/client.ts';
-import type { Lane } from '../../engine/protocol/ipc.ts';
-import { EngineWatch } from '../../operator/engine-watch.ts';
-import type { Audit } from '../../platform/audit/open-audit.ts';
-import type { Domain } from '../../seal/domain-keys/domain.ts';
+import type { Log } from '../../base/log.ts';
+import { EngineClient } from '../../keys/engine/protocol/client.ts';
+import type { Lane } from '../../keys/engine/protocol/ipc.ts';
+import { EngineWatch } from '../operator/engine-watch.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
+import type { Domain } from '../seal/domain-keys/domain.ts';
 
 export interface EngineObservers {
   readonly sessions: Audit['sessions'];

@@ -1,21 +1,21 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
-import { OutdatedError, RolledBackError } from '../../backup/errors.ts';
-import { FOREIGN_POINT, holdForRepository } from '../../backup/recover/reconciler.ts';
-import type { CleanStop } from '../../backup/stop/clean-stop.ts';
-import type { Backup } from '../../backup/write/backup.ts';
-import { systemClock } from '../../core/clock.ts';
-import type { Log } from '../../core/log.ts';
-import type { HsmHosts } from '../../hsm-host/hosts.ts';
-import { saveRowStates, watchRows } from '../../log/check-rows.ts';
-import { ensureFirstAccount } from '../../operator/accounts/first-account.ts';
-import { dropStoredAuthority } from '../../operator/tls/stored-authority.ts';
-import type { HttpListener } from '../../platform/api/http/listener.ts';
-import { lockRotation, recordOpening, rotateSeal } from '../../seal/rotate-at-start.ts';
-import type { CallSeal } from '../../seal/state.ts';
-import type { LiveSettings } from '../../settings/live.ts';
-import type { VolumeClient } from '../../volume-host/client.ts';
-import type { Addresses } from '../ipc.ts';
+import { systemClock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import type { VolumeClient } from '../../keys/volume-host/client.ts';
+import { OutdatedError, RolledBackError } from '../backup/errors.ts';
+import { FOREIGN_POINT, holdForRepository } from '../backup/recover/reconciler.ts';
+import type { CleanStop } from '../backup/stop/clean-stop.ts';
+import type { Backup } from '../backup/write/backup.ts';
+import { saveRowStates, watchRows } from '../log/check-rows.ts';
+import { ensureFirstAccount } from '../operator/accounts/first-account.ts';
+import { dropStoredAuthority } from '../operator/tls/stored-authority.ts';
+import type { HttpListener } from '../platform/api/http/listener.ts';
+import { lockRotation, recordOpening, rotateSeal } from '../seal/rotate-at-start.ts';
+import type { LiveSettings } from '../settings/live.ts';
+import type { Addresses } from '../startup/ipc.ts';
 import type { EnginePairs } from './engines.ts';
 import { passGate, restart, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';

@@ -3,15 +3,15 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { RolledBackError } from '../../backup/errors.ts';
-import { HELD, type Hold } from '../../backup/recover/hold.ts';
-import { isReplacing } from '../../backup/recover/replace-data.ts';
+import { pendingRestorePath } from '../../base/files/data-files.ts';
+import type { Log } from '../../base/log.ts';
 import { quoteForShell } from '../../cli/output.ts';
-import type { Log } from '../../core/log.ts';
-import { placeOperatorSocket } from '../../operator/socket.ts';
-import { pendingRestorePath } from '../../platform/files/data-files.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { answerProbes, httpServer } from '../probes.ts';
+import type { RolledBackError } from '../backup/errors.ts';
+import { HELD, type Hold } from '../backup/recover/hold.ts';
+import { isReplacing } from '../backup/recover/replace-data.ts';
+import { placeOperatorSocket } from '../operator/socket.ts';
+import type { Settings } from '../settings/settings.ts';
+import { answerProbes, httpServer } from '../startup/probes.ts';
 
 const POLL_MS = 250;
 

@@ -1,22 +1,22 @@
 /** The front's clients for the hosts of HSMs and of volumes. */
 
 import { hostname } from 'node:os';
-import type { Log } from '../../core/log.ts';
-import { HostClient } from '../../hsm-host/client.ts';
-import { HsmHosts } from '../../hsm-host/hosts.ts';
-import type { Commits } from '../../hsm-host/last-commit.ts';
-import { readPresharedKey, serverIdentity } from '../../hsm-host/preshared-key.ts';
-import { RemoteHost, remoteHsmClient } from '../../hsm-host/remote-host.ts';
-import { commitsForHosts } from '../../log/host-commits.ts';
-import { ensureIdentity } from '../../log/identity.ts';
-import { outsideTerm } from '../../platform/database/leader.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
-import { admitHost } from '../../services/ec2/index.ts';
-import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
-import type { Settings } from '../../settings/settings.ts';
-import type { HsmHostSetting } from '../../settings/values.ts';
-import { VolumeClient } from '../../volume-host/client.ts';
-import { VOLUME_HOST } from '../../volume-host/layout.ts';
+import type { Log } from '../../base/log.ts';
+import { HostClient } from '../../keys/hsm-host/client.ts';
+import { HsmHosts } from '../../keys/hsm-host/hosts.ts';
+import type { Commits } from '../../keys/hsm-host/last-commit.ts';
+import { readPresharedKey, serverIdentity } from '../../keys/hsm-host/preshared-key.ts';
+import { RemoteHost, remoteHsmClient } from '../../keys/hsm-host/remote-host.ts';
+import { VolumeClient } from '../../keys/volume-host/client.ts';
+import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
+import { commitsForHosts } from '../log/host-commits.ts';
+import { ensureIdentity } from '../log/identity.ts';
+import { outsideTerm } from '../platform/database/leader.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import { admitHost } from '../services/ec2/index.ts';
+import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { HsmHostSetting } from '../settings/values.ts';
 import type { OpenFront } from './unseal.ts';
 
 /** `requestLocal` asks the supervisor for a socket to the host on this machine. */

@@ -1,22 +1,22 @@
 /** The Prometheus metrics (docs/reference/metrics.md). Label values MUST come from fixed sets, never from a tenant's input. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import { backupProblems } from '../../backup/problems.ts';
-import { oldestVolumeCapture } from '../../backup/volumes/captures.ts';
-import { lanes } from '../../engine/protocol/ipc.ts';
-import { hsmStates } from '../../hsm/protocol/values.ts';
-import { logProblems } from '../../log/problems.ts';
-import type { CallObserver } from '../../platform/api/pipeline.ts';
-import { hasCosigned } from '../../platform/audit/log-tree.ts';
-import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
-import { bytesOf } from '../../platform/database/charges.ts';
-import type { AccountUsage } from '../../platform/database/contract.ts';
-import { isAlive } from '../../platform/database/nodes.ts';
-import { lockholmVersion } from '../../platform/files/version.ts';
-import { sealProblems } from '../../seal/problems.ts';
-import { cloudHsmProblems, deviceStates } from '../../services/cloudhsm/index.ts';
-import { ec2Problems } from '../../services/ec2/index.ts';
-import { kmsProblems, kmsService } from '../../services/kms/index.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { lanes } from '../../keys/engine/protocol/ipc.ts';
+import { hsmStates } from '../../keys/hsm/protocol/values.ts';
+import { backupProblems } from '../backup/problems.ts';
+import { oldestVolumeCapture } from '../backup/volumes/captures.ts';
+import { logProblems } from '../log/problems.ts';
+import type { CallObserver } from '../platform/api/pipeline.ts';
+import { hasCosigned } from '../platform/audit/log-tree.ts';
+import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
+import { bytesOf } from '../platform/database/charges.ts';
+import type { AccountUsage } from '../platform/database/contract.ts';
+import { isAlive } from '../platform/database/nodes.ts';
+import { sealProblems } from '../seal/problems.ts';
+import { cloudHsmProblems, deviceStates } from '../services/cloudhsm/index.ts';
+import { ec2Problems } from '../services/ec2/index.ts';
+import { kmsProblems, kmsService } from '../services/kms/index.ts';
 import type { MonitoredFront } from './monitoring.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];

@@ -1,13 +1,13 @@
 /** Connects the monitor with the subsystems of this front. */
 
-import { repeat } from '../../core/repeat.ts';
-import { operatorSubsystem } from '../../operator/index.ts';
-import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
-import { Monitor } from '../../operator/monitoring/monitor.ts';
-import type { WatchedServer } from '../../operator/problems.ts';
-import { journalPath, objectsPath } from '../../platform/files/data-files.ts';
-import type { FreeSpace } from '../../platform/files/disk-space.ts';
-import { DiskSpaceMonitor, freeSpace, keepStartReserve } from '../../platform/files/disk-space.ts';
+import { journalPath, objectsPath } from '../../base/files/data-files.ts';
+import type { FreeSpace } from '../../base/files/disk-space.ts';
+import { DiskSpaceMonitor, freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import { operatorSubsystem } from '../operator/index.ts';
+import { FailedAuthentication } from '../operator/monitoring/failed-authentication.ts';
+import { Monitor } from '../operator/monitoring/monitor.ts';
+import type { WatchedServer } from '../operator/problems.ts';
 import type { ServingFront } from './services.ts';
 
 interface Monitored extends ServingFront, Pick<WatchedServer, 'trust' | 'isStarting'> {}

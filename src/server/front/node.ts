@@ -1,14 +1,14 @@
 /** Makes a front one node of several: docs/internals/decisions/several-nodes.md. */
 
 import { hostname } from 'node:os';
-import { isLoopback } from '../../core/loopback.ts';
-import { recordNodeHost } from '../../custody/node-hosts.ts';
-import type { NodeHistory } from '../../log/history/node-history.ts';
-import { machineOf } from '../../operator/custody/machine.ts';
-import type { NodeFacts } from '../../platform/database/nodes.ts';
-import { lockholmVersion } from '../../platform/files/version.ts';
-import { Election } from '../../platform/jobs/election.ts';
-import { widestHost } from '../../settings/console.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { recordNodeHost } from '../custody/node-hosts.ts';
+import type { NodeHistory } from '../log/history/node-history.ts';
+import { machineOf } from '../operator/custody/machine.ts';
+import type { NodeFacts } from '../platform/database/nodes.ts';
+import { Election } from '../platform/jobs/election.ts';
+import { widestHost } from '../settings/console.ts';
 import type { OpenFront } from './unseal.ts';
 
 /** Announces this node, and lets it lead until the front stops. Resolves with undefined for a server on SQLite. */

@@ -1,15 +1,15 @@
 /** Composes the service behind the operator's socket. */
 
-import { backupStatus } from '../../backup/status.ts';
-import type { Service } from '../../core/call.ts';
-import { startCustody } from '../../operator/custody/start.ts';
-import { operatorSubsystem } from '../../operator/index.ts';
-import type { OperatorParts, ServerFacts } from '../../operator/parts.ts';
-import { operatorService } from '../../operator/service.ts';
-import { lockholmVersion } from '../../platform/files/version.ts';
-import { cloudHsmService, hsmStatus } from '../../services/cloudhsm/index.ts';
-import { kmsService } from '../../services/kms/index.ts';
-import { s3Service } from '../../services/s3/index.ts';
+import type { Service } from '../../base/aws/call.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { backupStatus } from '../backup/status.ts';
+import { startCustody } from '../operator/custody/start.ts';
+import { operatorSubsystem } from '../operator/index.ts';
+import type { OperatorParts, ServerFacts } from '../operator/parts.ts';
+import { operatorService } from '../operator/service.ts';
+import { cloudHsmService, hsmStatus } from '../services/cloudhsm/index.ts';
+import { kmsService } from '../services/kms/index.ts';
+import { s3Service } from '../services/s3/index.ts';
 import type { MonitoredFront } from './monitoring.ts';
 
 /** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */

@@ -1,24 +1,24 @@
 /** Builds the pipeline that all listeners share. */
 
-import type { Suspension } from '../../backup/restore/suspension.ts';
-import type { HandOver } from '../../backup/stop/hand-over.ts';
-import { mayHaveChanged } from '../../backup/write/commit-tracker.ts';
-import type { Call } from '../../core/call.ts';
-import { requireAllowedWhileHeld } from '../../log/operations/refused-rows.ts';
-import type { PipelineCall } from '../../platform/api/call.ts';
-import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
-import { JournalBudget } from '../../platform/api/journal-budget.ts';
-import { Ledger } from '../../platform/api/ledger.ts';
-import { Pipeline } from '../../platform/api/pipeline.ts';
-import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
-import { CatchUp } from '../../platform/database/catch-up.ts';
-import { StoreError } from '../../platform/database/contract.ts';
-import { isAlive } from '../../platform/database/nodes.ts';
-import { DatabaseSpace } from '../../platform/database/postgres/space.ts';
-import { RowSpace } from '../../platform/database/row-space.ts';
-import { journalPath } from '../../platform/files/data-files.ts';
-import { freeSpace } from '../../platform/files/disk-space.ts';
-import { getBucket } from '../../services/s3/index.ts';
+import type { Call } from '../../base/aws/call.ts';
+import { journalPath } from '../../base/files/data-files.ts';
+import { freeSpace } from '../../base/files/disk-space.ts';
+import { addressMatcher, clientOf } from '../../base/net/trusted-proxies.ts';
+import type { Suspension } from '../backup/restore/suspension.ts';
+import type { HandOver } from '../backup/stop/hand-over.ts';
+import { mayHaveChanged } from '../backup/write/commit-tracker.ts';
+import { requireAllowedWhileHeld } from '../log/operations/refused-rows.ts';
+import type { PipelineCall } from '../platform/api/call.ts';
+import { JournalBudget } from '../platform/api/journal-budget.ts';
+import { Ledger } from '../platform/api/ledger.ts';
+import { Pipeline } from '../platform/api/pipeline.ts';
+import { PolicyAuthorizer } from '../platform/auth/policy-authorizer.ts';
+import { CatchUp } from '../platform/database/catch-up.ts';
+import { StoreError } from '../platform/database/contract.ts';
+import { isAlive } from '../platform/database/nodes.ts';
+import { DatabaseSpace } from '../platform/database/postgres/space.ts';
+import { RowSpace } from '../platform/database/row-space.ts';
+import { getBucket } from '../services/s3/index.ts';
 import type { JoinedFront, JoinedNode } from './node.ts';
 
 /** `authorizer` and `catchUp` are also needed by services, and `freeSpace` measures what is left for the journal. */

@@ -1,13 +1,13 @@
 /** The differences of a front that is one node of several: docs/operate/several-nodes.md. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { awaitsRestore } from '../../backup/restore/target-store.ts';
+import type { Log } from '../../base/log.ts';
+import { isOutage } from '../../base/outage.ts';
 import { connectToStore } from '../../cli/database.ts';
-import type { Log } from '../../core/log.ts';
-import { isOutage } from '../../core/outage.ts';
-import { isDatabaseDown } from '../../platform/database/contract.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { answerProbes } from '../probes.ts';
+import { awaitsRestore } from '../backup/restore/target-store.ts';
+import { isDatabaseDown } from '../platform/database/contract.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Settings } from '../settings/settings.ts';
+import { answerProbes } from '../startup/probes.ts';
 
 const POLL_MS = 500;
 const AWAITS_DATABASE = 'the front waits for the database';
@@ -33,7 +33,7 @@ export function waitingFor(reason: string, { adminListen }: Settings, log: Log) 
 
 /** Waits while the database has an older schema. Rejects with StoreError. */
 export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
-  const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
+  const { openPostgresStore } = await import('../platform/database/postgres/store.ts');
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
     openPostgresStore(address, { whileOlder: waiting.pause }),
@@ -54,7 +54,7 @@ export async function waitForDatabase(
   wasReady: boolean,
   log: Log,
 ): Promise<void> {
-  const { Database } = await import('../../platform/database/postgres/database.ts');
+  const { Database } = await import('../platform/database/postgres/database.ts');
   using waiting = waitingFor(AWAITS_DATABASE, settings, log);
   const ask = () =>
     connectToStore(url, settings.storePasswordFile, (address) => {

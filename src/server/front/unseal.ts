@@ -1,21 +1,21 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
 
 import { readFile } from 'node:fs/promises';
-import { backupTable } from '../../backup/record.ts';
-import { isInPlace, readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
-import { convertSnapshots } from '../../convert/earlier-snapshots.ts';
-import type { Log } from '../../core/log.ts';
-import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
-import { openCustodians } from '../../operator/custodians/start.ts';
-import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
-import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
-import { openRows } from '../../platform/database/rows.ts';
-import { Domain } from '../../seal/domain-keys/domain.ts';
-import { reloadingEngine } from '../../seal/domain-keys/reloading-engine.ts';
-import { domainRow } from '../../seal/domain-keys/state-row.ts';
-import type { CallSeal } from '../../seal/state.ts';
-import { SharedSettings } from '../../settings/shared.ts';
-import type { StartContext } from '../../settings/start-context.ts';
+import type { Log } from '../../base/log.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import { backupTable } from '../backup/record.ts';
+import { isInPlace, readPendingRestore, verifyRestored } from '../backup/restore/pending-restore.ts';
+import { convertSnapshots } from '../convert/earlier-snapshots.ts';
+import { checkRowsAtStart, followJournal } from '../log/check-rows.ts';
+import { openCustodians } from '../operator/custodians/start.ts';
+import type { Audit, StartupRecovery } from '../platform/audit/open-audit.ts';
+import { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
+import { openRows } from '../platform/database/rows.ts';
+import { Domain } from '../seal/domain-keys/domain.ts';
+import { reloadingEngine } from '../seal/domain-keys/reloading-engine.ts';
+import { domainRow } from '../seal/domain-keys/state-row.ts';
+import { SharedSettings } from '../settings/shared.ts';
+import type { StartContext } from '../settings/start-context.ts';
 import { importSegmentFiles } from './convert.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';

@@ -1,10 +1,10 @@
 /** The listener of the XKS proxies. It faces the internet, so it has one protocol and no pages. */
 
-import type { TrustList } from '../../operator/tls/trust-list.ts';
-import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
-import { xksProtocol } from '../../services/xks/index.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
+import type { TrustList } from '../operator/tls/trust-list.ts';
+import { HttpListener, type ListenerOptions } from '../platform/api/http/listener.ts';
+import { xksProtocol } from '../services/xks/index.ts';
+import type { Settings } from '../settings/settings.ts';
+import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 
 /** Resolves with undefined without `--xks-listen`. Rejects with ListenError or TlsError. */
 export async function startXksListener(

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
-import { clientEnvironment } from '../../clients/environment.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellScript } from '../../support/documents.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
+import { clientEnvironment } from '../../system/clients/environment.ts';
 import { refuseEachCall } from './support.ts';
 
 await requirePrograms('python-clients', 'bash', 'openssl');

@@ -1,12 +1,18 @@
 /** What comes from other organisations' servers: identity providers, and the proxies of external key stores. */
 import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto';
 import { mock } from 'node:test';
-import type { Region } from '../../../src/core/ids.ts';
-import type { Engine } from '../../../src/engine/protocol/messages.ts';
-import type { Directory } from '../../../src/platform/auth/directory/directory.ts';
-import { type ExternalKeyUse, XksProxies } from '../../../src/services/kms/key-stores/external/proxies.ts';
-import { type Network, ProxyTransport } from '../../../src/services/kms/key-stores/external/transport.ts';
-import { WebIdentityVerifier } from '../../../src/services/sts/web-identity.ts';
+import type { Region } from '../../../src/base/ids.ts';
+import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
+import type { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
+import {
+  type ExternalKeyUse,
+  XksProxies,
+} from '../../../src/server/services/kms/key-stores/external/proxies.ts';
+import {
+  type Network,
+  ProxyTransport,
+} from '../../../src/server/services/kms/key-stores/external/transport.ts';
+import { WebIdentityVerifier } from '../../../src/server/services/sts/web-identity.ts';
 import { clientError, errorNamed, ofBytes, ofText, type Targets } from '../target.ts';
 
 const NOW = 1_800_000_000;

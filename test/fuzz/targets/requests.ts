@@ -1,18 +1,18 @@
 /** Heads, signatures and bodies, which any stranger can send. */
 import { encode } from 'cborg';
-import { ServiceError } from '../../../src/core/errors.ts';
-import { HttpHead } from '../../../src/core/http-head.ts';
-import type { Shape, StructureShape } from '../../../src/core/shape.ts';
-import { compileForm } from '../../../src/platform/api/aws-query/decode.ts';
-import { parseForm } from '../../../src/platform/api/aws-query/form.ts';
-import { readRawRequest } from '../../../src/platform/api/http/raw-request.ts';
-import { addressMatcher, clientOf } from '../../../src/platform/api/http/trusted-proxies.ts';
-import { compileDecoder, parseBody } from '../../../src/platform/api/json/decode.ts';
-import { compileBody } from '../../../src/platform/api/rpc-v2-cbor/decode.ts';
-import { decodeSession } from '../../../src/platform/auth/session.ts';
-import { parseAuthorization } from '../../../src/platform/auth/sigv4/authorization.ts';
-import { parsePresigned } from '../../../src/platform/auth/sigv4/presigned.ts';
-import { parseSignedForm } from '../../../src/platform/auth/sigv4/signed-form.ts';
+import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
+import { ServiceError } from '../../../src/base/errors.ts';
+import { HttpHead } from '../../../src/base/net/http-head.ts';
+import { addressMatcher, clientOf } from '../../../src/base/net/trusted-proxies.ts';
+import { compileForm } from '../../../src/server/platform/api/aws-query/decode.ts';
+import { parseForm } from '../../../src/server/platform/api/aws-query/form.ts';
+import { readRawRequest } from '../../../src/server/platform/api/http/raw-request.ts';
+import { compileDecoder, parseBody } from '../../../src/server/platform/api/json/decode.ts';
+import { compileBody } from '../../../src/server/platform/api/rpc-v2-cbor/decode.ts';
+import { decodeSession } from '../../../src/server/platform/auth/session.ts';
+import { parseAuthorization } from '../../../src/server/platform/auth/sigv4/authorization.ts';
+import { parsePresigned } from '../../../src/server/platform/auth/sigv4/presigned.ts';
+import { parseSignedForm } from '../../../src/server/platform/auth/sigv4/signed-form.ts';
 import { readVectors } from '../../support/vectors.ts';
 import { clientError, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 

@@ -1,5 +1,7 @@
 /** Names, tokens and documents in the parameters of a tenant's calls. */
-import { parseIsoDate } from '../../../src/core/clock.ts';
+
+import { parsePageToken } from '../../../src/base/aws/paging.ts';
+import { parseIsoDate } from '../../../src/base/clock.ts';
 import {
   parseAccountId,
   parseAliasName,
@@ -10,22 +12,21 @@ import {
   parseMaterialId,
   parseRegion,
   parseServicePrincipal,
-} from '../../../src/core/ids.ts';
-import { parseLaw } from '../../../src/core/laws.ts';
-import { parseLevel } from '../../../src/core/levels.ts';
-import { parsePageToken } from '../../../src/core/paging.ts';
-import { parsePerson } from '../../../src/custody/person-name.ts';
-import { NAME_SIZE, parseHeader } from '../../../src/engine/protocol/ciphertext.ts';
-import { parsePolicy } from '../../../src/platform/auth/policy/document.ts';
-import { parseResourceArn } from '../../../src/platform/service/resource.ts';
-import { requireIdentityPolicy } from '../../../src/services/iam/identity-policy.ts';
-import { parseDocument } from '../../../src/services/kms/attestation/document.ts';
-import { parseImportToken } from '../../../src/services/kms/import-token.ts';
-import { parseCiphertext } from '../../../src/services/kms/key-stores/external/ciphertext.ts';
-import { parseKeyName } from '../../../src/services/kms/keys.ts';
-import { parseGrantToken } from '../../../src/services/kms/rules/grants.ts';
-import { parsePosition } from '../../../src/services/tagging/tagged-resources.ts';
-import { parseMetadata } from '../../../src/services/xks/ciphertext.ts';
+} from '../../../src/base/ids.ts';
+import { parseLaw } from '../../../src/custody/laws.ts';
+import { parseLevel } from '../../../src/custody/levels.ts';
+import { NAME_SIZE, parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
+import { parsePolicy } from '../../../src/policy/document.ts';
+import { parsePerson } from '../../../src/server/custody/person-name.ts';
+import { parseResourceArn } from '../../../src/server/platform/service/resource.ts';
+import { requireIdentityPolicy } from '../../../src/server/services/iam/identity-policy.ts';
+import { parseDocument } from '../../../src/server/services/kms/attestation/document.ts';
+import { parseImportToken } from '../../../src/server/services/kms/import-token.ts';
+import { parseCiphertext } from '../../../src/server/services/kms/key-stores/external/ciphertext.ts';
+import { parseKeyName } from '../../../src/server/services/kms/keys.ts';
+import { parseGrantToken } from '../../../src/server/services/kms/rules/grants.ts';
+import { parsePosition } from '../../../src/server/services/tagging/tagged-resources.ts';
+import { parseMetadata } from '../../../src/server/services/xks/ciphertext.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 

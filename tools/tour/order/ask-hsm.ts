@@ -1,8 +1,8 @@
 /** Tries to decrypt through the HSMs, without a login and with the `kmsuser` password that KMS stored. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
-import { NAME_SIZE } from '../../../src/engine/protocol/ciphertext.ts';
-import { HsmConnection } from '../../../src/hsm/client/connection.ts';
-import { KMS_USER } from '../../../src/services/kms/key-store.ts';
+import { NAME_SIZE } from '../../../src/keys/engine/protocol/ciphertext.ts';
+import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
+import { KMS_USER } from '../../../src/server/services/kms/key-store.ts';
 import { addressOf } from '../tenant/hsm-cluster.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
 import { type Attempt, attempt } from './attempt.ts';

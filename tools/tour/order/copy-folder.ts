@@ -3,8 +3,8 @@
 import { cpSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { journalPath, storePath } from '../../../src/platform/files/data-files.ts';
-import { ignoreMissing } from '../../../src/platform/files/missing-files.ts';
+import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
+import { ignoreMissing } from '../../../src/base/files/missing-files.ts';
 
 const TRIES = 50;
 const PAUSE_MS = 100;

@@ -1,8 +1,8 @@
 /** The operator removes a warrant's entries by putting back the data folder from before it. */
 import assert from 'node:assert/strict';
+import * as model from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { allPages } from '../../../src/cli/task.ts';
-import * as model from '../../../src/core/shapes/lockholm.ts';
 import { step } from '../screen.ts';
 import { freePort, lockholm, type Server, serve } from '../server.ts';
 

@@ -7,33 +7,33 @@ import { createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { canonicalContext } from '../../../src/core/encryption-context.ts';
-import { unwrapDataKey } from '../../../src/engine/algorithms/s3-root/data-key.ts';
-import { openMessage } from '../../../src/engine/algorithms/symmetric/message.ts';
-import { type DomainState, openDomainState } from '../../../src/engine/domain-state.ts';
-import { type Binding, encodeBinding } from '../../../src/engine/protocol/binding.ts';
-import { parseHeader } from '../../../src/engine/protocol/ciphertext.ts';
-import { parseSeal } from '../../../src/engine/seal/format.ts';
-import { openToken } from '../../../src/engine/tokens.ts';
-import type { Row, TableName } from '../../../src/platform/database/contract.ts';
-import { decodeRow } from '../../../src/platform/database/row-content.ts';
-import { Reads } from '../../../src/platform/database/sqlite/reads.ts';
-import { objectsPath, storePath } from '../../../src/platform/files/data-files.ts';
-import { decodeState } from '../../../src/seal/domain-keys/state-row.ts';
-import { materialBinding } from '../../../src/services/kms/backends/engine.ts';
-import type { KeyRecord } from '../../../src/services/kms/key.ts';
+import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
+import { objectsPath, storePath } from '../../../src/base/files/data-files.ts';
+import { unwrapDataKey } from '../../../src/keys/engine/algorithms/s3-root/data-key.ts';
+import { openMessage } from '../../../src/keys/engine/algorithms/symmetric/message.ts';
+import { type DomainState, openDomainState } from '../../../src/keys/engine/domain-state.ts';
+import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
+import { parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
+import { openToken } from '../../../src/keys/engine/tokens.ts';
+import { parseSeal } from '../../../src/keys/seal/file/format.ts';
+import type { Row, TableName } from '../../../src/server/platform/database/contract.ts';
+import { decodeRow } from '../../../src/server/platform/database/row-content.ts';
+import { Reads } from '../../../src/server/platform/database/sqlite/reads.ts';
+import { decodeState } from '../../../src/server/seal/domain-keys/state-row.ts';
+import { materialBinding } from '../../../src/server/services/kms/backends/engine.ts';
+import type { KeyRecord } from '../../../src/server/services/kms/key.ts';
 import {
   type CredentialRow,
   credentialBinding,
   type KeyStoreRecord,
-} from '../../../src/services/kms/key-store.ts';
-import { type MaterialRow, materialRowId } from '../../../src/services/kms/materials.ts';
-import { inFile, inPack } from '../../../src/services/s3/content/file-bytes.ts';
-import { ObjectKey } from '../../../src/services/s3/envelope/object-key.ts';
-import { ObjectReader } from '../../../src/services/s3/envelope/reader.ts';
-import { type S3Root, s3RootBinding } from '../../../src/services/s3/envelope/s3-root.ts';
-import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/services/s3/model/names.ts';
-import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/services/s3/model/rows.ts';
+} from '../../../src/server/services/kms/key-store.ts';
+import { type MaterialRow, materialRowId } from '../../../src/server/services/kms/materials.ts';
+import { inFile, inPack } from '../../../src/server/services/s3/content/file-bytes.ts';
+import { ObjectKey } from '../../../src/server/services/s3/envelope/object-key.ts';
+import { ObjectReader } from '../../../src/server/services/s3/envelope/reader.ts';
+import { type S3Root, s3RootBinding } from '../../../src/server/services/s3/envelope/s3-root.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/server/services/s3/model/names.ts';
+import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/server/services/s3/model/rows.ts';
 import { BUCKET } from '../arrangement.ts';
 import { copyFolder } from './copy-folder.ts';
 

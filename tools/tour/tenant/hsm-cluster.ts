@@ -10,8 +10,8 @@ import {
   InitializeClusterCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
 import { fetchUnverifiedIdentity } from '../../../src/cli/hsm/unverified-identity.ts';
-import { HsmConnection } from '../../../src/hsm/client/connection.ts';
-import { userRoles } from '../../../src/hsm/protocol/values.ts';
+import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
+import { userRoles } from '../../../src/keys/hsm/protocol/values.ts';
 import { waitFor } from '../poll.ts';
 import type { CustomerCa } from './customer-ca.ts';
 import type { Secret } from './tenant.ts';

@@ -1,6 +1,6 @@
 /** The customer, who stores the file in each way and holds the secrets that the provider lacks. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
-import type { WayId } from '../../../src/core/shapes/lockholm.ts';
+import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { Arrangement } from '../arrangement.ts';
 import { step } from '../screen.ts';
 import type { Server } from '../server.ts';

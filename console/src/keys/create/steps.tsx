@@ -4,7 +4,7 @@ import Multiselect from '@cloudscape-design/components/multiselect';
 import RadioGroup from '@cloudscape-design/components/radio-group';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMemo } from 'react';
-import { type KeySpecRow, keySpecs } from '../../../../src/core/key-specs.ts';
+import { type KeySpecRow, keySpecs } from '../../../../src/base/aws/key-specs.ts';
 import { useIamList } from '../../access/iam-list.ts';
 import type { KeySpec, KeyUsageType, OriginType } from '../../api/kms.ts';
 import { type DraftProps, Fields, MANY_CHOICES, SelectField, TextField } from '../../components/fields.tsx';

@@ -1,16 +1,23 @@
 /** Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and verifies nothing. */
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
-import { retry } from '../../../core/retry.ts';
-import * as model from '../../../core/shapes/lockholm.ts';
-import type { InputOf, NameIn } from '../../../core/shapes/operation-model.ts';
-import { parseCheckpoint } from '../../../core/tlog/checkpoint.ts';
-import { TlogError } from '../../../core/tlog/merkle.ts';
-import { parseNote } from '../../../core/tlog/note.ts';
-import { parseDigest } from '../../../platform/audit/account-digest.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import type { InputOf, NameIn } from '../../../base/aws/shapes/operation-model.ts';
+import { retry } from '../../../base/scheduling/retry.ts';
+import { parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { parseNote } from '../../../base/tlog/note.ts';
+import { parseDigest } from '../../../verify/log/account-digest.ts';
+import {
+  type Entry,
+  EVIDENCE_FORMAT,
+  type Evidence,
+  type Head,
+  parseRecord,
+  schemas,
+} from '../../../verify/tenant/evidence.ts';
 import { type ApiClient, ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
-import { type Entry, EVIDENCE_FORMAT, type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 import type { Saved } from './saved.ts';
 
 type Client = Pick<ApiClient, 'call'>;

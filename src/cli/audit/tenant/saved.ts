@@ -1,7 +1,7 @@
 /** The state that a tenant keeps from its last successful check: docs/internals/formats/evidence.md, "Saved state". */
 import { resolve } from 'node:path';
 import Type, { type Static } from 'typebox';
-import { schemaProblems } from '../../../core/schema.ts';
+import { schemaProblems } from '../../../base/text/schema.ts';
 import type { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import { readState, statePath } from '../../user-state.ts';

@@ -1,20 +1,20 @@
 /** `lockholm audit verify` for a tenant, over the wire or on an export. */
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { printable, printableJson } from '../../../core/printable.ts';
-import { parseVerifierKey, verifierKey } from '../../../core/tlog/note.ts';
-import { recordOf } from '../../../platform/audit/cloudtrail.ts';
+import { printable, printableJson } from '../../../base/text/printable.ts';
+import { parseVerifierKey, verifierKey } from '../../../base/tlog/note.ts';
+import { recordOf } from '../../../server/platform/audit/cloudtrail.ts';
+import { approvalLine } from '../../../verify/approvals/approvals.ts';
+import { checkLog, type Expected, UnacceptedLoss, type Verified } from '../../../verify/tenant/check.ts';
+import { readEvidence } from '../../../verify/tenant/evidence.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
-import { approvalLine } from '../approvals.ts';
 import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
-import { checkLog, type Expected, UnacceptedLoss, type Verified } from './check.ts';
-import { readEvidence } from './evidence.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
 

@@ -1,6 +1,5 @@
 import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { levelStyles } from '../../../core/levels.ts';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
 import { Recording, RecordingError } from '../../../custody/aws/collect/recording.ts';
 import { type AccountSurvey, RegionError, surveyAccount } from '../../../custody/aws/collect/survey.ts';
@@ -15,6 +14,7 @@ import {
 } from '../../../custody/aws/judge/report.ts';
 import { awsCsv } from '../../../custody/aws/render/csv.ts';
 import { awsPage } from '../../../custody/aws/render/page.ts';
+import { levelStyles } from '../../../custody/levels.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printJson, printLines, printNotice } from '../../output.ts';
 import type { LiveOptions } from './live.ts';

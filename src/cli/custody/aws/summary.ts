@@ -1,6 +1,5 @@
 /** The report on AWS accounts in at most 30 lines, whatever the accounts contain. */
 
-import { levelWords } from '../../../core/levels.ts';
 import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import { type AwsReport, countProtections, type ProtectionCount } from '../../../custody/aws/judge/report.ts';
 import {
@@ -14,6 +13,7 @@ import {
   QUESTION,
   scopeText,
 } from '../../../custody/aws/render/words.ts';
+import { levelWords } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 
 const MOST_LINES = 30;

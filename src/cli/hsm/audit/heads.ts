@@ -1,5 +1,5 @@
 /** Compares a saved audit log with the heads that the server recorded in the tenant's log. */
-import { lineHash } from '../../../hsm/protocol/audit.ts';
+import { lineHash } from '../../../keys/hsm/protocol/audit.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { TenantLog } from '../../audit/tenant-log.ts';
 import { Failure } from '../../failure.ts';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { printable, printableJson } from '../../../core/printable.ts';
-import type { AuditEntry } from '../../../hsm/protocol/audit.ts';
+import { printable, printableJson } from '../../../base/text/printable.ts';
+import type { AuditEntry } from '../../../keys/hsm/protocol/audit.ts';
 import { print } from '../../output.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { auditLines, entryOf } from './read.ts';

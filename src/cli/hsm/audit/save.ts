@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { pemOfSpki } from '../../../core/public-key.ts';
+import { pemOfSpki } from '../../../base/crypto/public-key.ts';
 import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

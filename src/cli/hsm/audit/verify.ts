@@ -1,7 +1,12 @@
 import type { Command } from 'commander';
-import { spkiOfPem } from '../../../core/public-key.ts';
-import { type AuditEntry, type AuditProblem, checkAudit, UNSIGNED } from '../../../hsm/protocol/audit.ts';
-import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
+import { spkiOfPem } from '../../../base/crypto/public-key.ts';
+import {
+  type AuditEntry,
+  type AuditProblem,
+  checkAudit,
+  UNSIGNED,
+} from '../../../keys/hsm/protocol/audit.ts';
+import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { addProfileOptions, type ProfileOptions } from '../../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { HsmPeer } from '../../../hsm/client/trust.ts';
-import { type Certification, expiryOf } from '../../../hsm/protocol/chain.ts';
+import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
+import { type Certification, expiryOf } from '../../../keys/hsm/protocol/chain.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
@@ -82,7 +82,7 @@ async function certifyWithNewCa(
   { clusterId, clusterCertificate }: HsmPeer,
   path: string,
 ): Promise<Certification> {
-  const { recertifyCluster } = await import('../../../hsm/client/one-time-ca.ts');
+  const { recertifyCluster } = await import('../../../keys/hsm/client/one-time-ca.ts');
   const { anchor, certificate } = recertifyCluster(clusterId, clusterCertificate);
   await writeNewFile(path, (write) => write(anchor));
   return { certificate, trustAnchor: anchor };

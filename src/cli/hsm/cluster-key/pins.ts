@@ -3,8 +3,8 @@
  * may have the first key of another family, so a pin is looked up by id, by family and by address.
  */
 import { readdir, readFile } from 'node:fs/promises';
-import type { HsmPeer } from '../../../hsm/client/trust.ts';
-import { EXPIRED_AND_UNKNOWN, NOT_PINNED, untrusted } from '../../../hsm/protocol/chain.ts';
+import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
+import { EXPIRED_AND_UNKNOWN, NOT_PINNED, untrusted } from '../../../keys/hsm/protocol/chain.ts';
 import { printNotice } from '../../output.ts';
 import { statePath, writePrivateFile } from '../../user-state.ts';
 import type { Selection } from '../selection.ts';

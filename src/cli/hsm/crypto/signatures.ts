@@ -1,8 +1,8 @@
 /** `crypto sign` and `crypto verify`, which take the same options. */
 import { hash as digestOf } from 'node:crypto';
 import { type Command, Option } from 'commander';
-import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { hashes, mechanisms, type Scheme } from '../../../hsm/protocol/mechanisms.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { hashes, mechanisms, type Scheme } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

@@ -1,6 +1,6 @@
 /** The input and output of `lockholm hsm crypto`. */
 import type { Command } from 'commander';
-import { MAX_PLAINTEXT } from '../../../hsm/protocol/messages.ts';
+import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { readInput } from '../files.ts';

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { type Command, Option } from 'commander';
-import { messageOf } from '../../../core/errors.ts';
-import { toBroker } from '../../../hsm/protocol/broker-messages.ts';
-import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { HsmLink } from '../../../hsm/protocol/link.ts';
-import { BrokerProcess } from '../../../hsm-host/broker/process.ts';
-import { type Device, readDevices } from '../../../hsm-host/devices.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { toBroker } from '../../../keys/hsm/protocol/broker-messages.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { HsmLink } from '../../../keys/hsm/protocol/link.ts';
+import { BrokerProcess } from '../../../keys/hsm-host/broker/process.ts';
+import { type Device, readDevices } from '../../../keys/hsm-host/devices.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { HSM_DEVICE_PIN } from '../../../settings/hsm-variables.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { HSM_DEVICE_PIN } from '../../../server/settings/hsm-variables.ts';
 import { Failure } from '../../failure.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';

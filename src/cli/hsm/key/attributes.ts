@@ -8,9 +8,9 @@ import {
   decodeNumber,
   decodeTemplate,
   type Template,
-} from '../../../hsm/protocol/attributes.ts';
-import { curves } from '../../../hsm/protocol/mechanisms.ts';
-import { CKA, CKK, CKO } from '../../../pkcs11/constants.ts';
+} from '../../../keys/hsm/protocol/attributes.ts';
+import { curves } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { CKA, CKK, CKO } from '../../../keys/pkcs11/constants.ts';
 
 type Words = Readonly<Record<string, number | Buffer>>;
 

@@ -1,15 +1,15 @@
 /** Shows a key as cloudhsm-cli does, and in addition its lineage, origin, exports and uses. */
 
-import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import type { messages } from '../../../hsm/protocol/messages.ts';
+import type { FieldType } from '../../../base/wire/codec.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import type { messages } from '../../../keys/hsm/protocol/messages.ts';
 import {
   type KeyProtection,
   type KeyUsage,
   keyOrigins,
   keyProtections,
   keyUsages,
-} from '../../../hsm/protocol/values.ts';
-import type { FieldType } from '../../../wire/codec.ts';
+} from '../../../keys/hsm/protocol/values.ts';
 import { printFacts, printTable } from '../../output.ts';
 import type { Answer } from '../answer.ts';
 import { showAttributes, showTemplates, templateText } from './attributes.ts';

@@ -1,4 +1,4 @@
-import { HOURS_PER_YEAR, prices } from '../../../custody/cost/prices.ts';
+import { HOURS_PER_YEAR, prices } from '../../../custody/prices.ts';
 
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 

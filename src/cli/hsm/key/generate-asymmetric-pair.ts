@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
-import { takeRandom } from '../../../core/random-pool.ts';
-import type { AttributeValues } from '../../../hsm/protocol/attributes.ts';
-import { CKM } from '../../../pkcs11/constants.ts';
+import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
+import { CKM } from '../../../keys/pkcs11/constants.ts';
 import { print } from '../../output.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { pemOfSpki } from '../../../core/public-key.ts';
+import { pemOfSpki } from '../../../base/crypto/public-key.ts';
 import { Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import { CKM } from '../../../pkcs11/constants.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { CKM } from '../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
-import { jwkOfSpki, spkiOfPem } from '../../../core/public-key.ts';
-import type { AttributeValues } from '../../../hsm/protocol/attributes.ts';
-import { CKK, CKO } from '../../../pkcs11/constants.ts';
+import { jwkOfSpki, spkiOfPem } from '../../../base/crypto/public-key.ts';
+import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
+import { CKK, CKO } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';

@@ -1,9 +1,9 @@
 /** Selects keys by the filters of cloudhsm-cli. */
 import { InvalidArgumentError, Option } from 'commander';
-import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import { type AttributeValues, templateOf } from '../../../hsm/protocol/attributes.ts';
-import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { HANDLE } from '../../../hsm/protocol/values.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { type AttributeValues, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+import { HANDLE } from '../../../keys/hsm/protocol/values.ts';
 import { Failure } from '../../failure.ts';
 import { parseAttribute } from './attributes.ts';
 import { describeKey, type KeyInfo, keyReference } from './describe.ts';

@@ -1,9 +1,9 @@
 /** Wraps a key of the HSMs for KMS, and imports it there. */
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { messageOf } from '../../../core/errors.ts';
-import type { KeySpec, KeyUsageType } from '../../../core/shapes/kms.ts';
-import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
+import type { KeySpec, KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { wrapMechanisms } from '../../../keys/hsm/protocol/values.ts';
 import { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import { importMaterial, importParameters, requireAuthenticServer, WRAPPING } from '../../key/material.ts';

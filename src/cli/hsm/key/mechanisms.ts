@@ -1,7 +1,7 @@
 /** Mechanisms and their parameters, named as in cloudhsm-cli. */
 import { type Command, Option } from 'commander';
-import { type Hash, hashes, type Mechanism } from '../../../hsm/protocol/mechanisms.ts';
-import { CKM } from '../../../pkcs11/constants.ts';
+import { type Hash, hashes, type Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { CKM } from '../../../keys/pkcs11/constants.ts';
 
 export interface HashOptions {
   readonly hashFunction?: Hash;

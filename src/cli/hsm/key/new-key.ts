@@ -5,9 +5,9 @@ import {
   encodeTemplate,
   type Template,
   templateOf,
-} from '../../../hsm/protocol/attributes.ts';
-import { type KeyUsage, keyUsages } from '../../../hsm/protocol/values.ts';
-import { CKK } from '../../../pkcs11/constants.ts';
+} from '../../../keys/hsm/protocol/attributes.ts';
+import { type KeyUsage, keyUsages } from '../../../keys/hsm/protocol/values.ts';
+import { CKK } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { attributesOption, parseAttribute } from './attributes.ts';
 

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type AttributeValues, type Template, templateOf } from '../../../hsm/protocol/attributes.ts';
+import { type AttributeValues, type Template, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';

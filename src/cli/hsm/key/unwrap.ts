@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
-import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import { type Mechanism, wrapMechanismsByName } from '../../../hsm/protocol/mechanisms.ts';
-import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
-import { CKK, CKO } from '../../../pkcs11/constants.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { type Mechanism, wrapMechanismsByName } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { wrapMechanisms } from '../../../keys/hsm/protocol/values.ts';
+import { CKK, CKO } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';

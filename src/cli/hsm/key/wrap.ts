@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Mechanism } from '../../../hsm/protocol/mechanisms.ts';
+import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { printNotice, quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

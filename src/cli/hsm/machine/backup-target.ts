@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { BackupTarget } from '../../../hsm-host/backup-target.ts';
-import { shareDisk } from '../../../platform/files/disks.ts';
+import { shareDisk } from '../../../base/files/disks.ts';
+import type { BackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import { printNotice } from '../../output.ts';
 import {
   createRecoveryKey,

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { assertDefined, parseAccountId } from '../../../core/ids.ts';
-import * as model from '../../../core/shapes/lockholm.ts';
-import { hsmBackupsPath } from '../../../hsm-host/files.ts';
-import { isOwnAddress } from '../../../hsm-host/own-address.ts';
-import { tenantMachineId } from '../../../hsm-host/tenant-machine-id.ts';
-import { replaceFileDurably } from '../../../platform/files/durable-file.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { assertDefined, parseAccountId } from '../../../base/ids.ts';
+import { hsmBackupsPath } from '../../../keys/hsm-host/files.ts';
+import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
+import { tenantMachineId } from '../../../keys/hsm-host/tenant-machine-id.ts';
 import { ApiClient } from '../../api-client.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';

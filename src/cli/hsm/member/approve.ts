@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { addressText } from '../../../hsm/client/address.ts';
-import { HsmConnection } from '../../../hsm/client/connection.ts';
-import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
+import { addressText } from '../../../keys/hsm/client/address.ts';
+import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { adviseOnError } from '../advice.ts';
 import { setAnswerAction } from '../answer.ts';

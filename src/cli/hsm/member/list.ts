@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
+import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { printTable } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';

@@ -1,14 +1,14 @@
 /** Receipts, checked before anything in them is shown. */
 
-import type { HsmPeer } from '../../../hsm/client/trust.ts';
-import { keyFingerprintOf, parseCertificate } from '../../../hsm/protocol/chain.ts';
-import { HsmError } from '../../../hsm/protocol/errors.ts';
+import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
+import { keyFingerprintOf, parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
+import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import {
   type ExportStatement,
   readFamilyReceipt,
   readReceipt,
   type Statement,
-} from '../../../hsm/protocol/receipts.ts';
+} from '../../../keys/hsm/protocol/receipts.ts';
 import { Failure } from '../../failure.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { secretsTagCommand } from '../../../core/secrets-tag.ts';
+import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
 import { callOperator } from '../../operator-client.ts';
 
 /**

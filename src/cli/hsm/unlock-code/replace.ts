@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { publicKeyOfCode } from '../../../hsm/client/unlock.ts';
+import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
 import { Failure } from '../../failure.ts';
 import { print } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { UserRole } from '../../../hsm/protocol/values.ts';
+import type { UserRole } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { type UserRole, userRoles } from '../../../hsm/protocol/values.ts';
+import { type UserRole, userRoles } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
 import { addNewPasswordOptions, type NewPasswordOptions, newPassword } from '../new-password.ts';

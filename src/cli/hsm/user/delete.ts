@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { UserRole } from '../../../hsm/protocol/values.ts';
+import type { UserRole } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';

@@ -2,9 +2,9 @@
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { messageOf } from '../../../core/errors.ts';
-import { isObject } from '../../../core/json.ts';
-import { TaskQueue } from '../../../core/task-queue.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { isObject } from '../../../base/text/json.ts';
 import { clients, commands } from './commands.ts';
 import { type AwsAccount, type AwsRequest, errorName, type SendToAws } from './recording.ts';
 

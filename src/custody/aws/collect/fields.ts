@@ -2,7 +2,7 @@
  * Keeps only the listed fields of an answer. Answers to read-only calls contain secrets, such as the environment of a
  * function, so nothing else is saved, judged or shown. A value of the wrong type is dropped, and counts as missing.
  */
-import { isObject } from '../../../core/json.ts';
+import { isObject } from '../../../base/text/json.ts';
 
 /** A list has the fields of its items in brackets. `$json` marks a string that contains a JSON document. */
 export type Fields = 'text' | 'flag' | 'time' | readonly [Fields] | { readonly [name: string]: Fields };

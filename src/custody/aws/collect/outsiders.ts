@@ -4,18 +4,13 @@
  * Allow that is not understood may let everybody in, a Deny that is not understood is ignored, and every condition
  * may hold unless it names accounts.
  */
-import type { AccountId } from '../../../core/ids.ts';
-import { isObject } from '../../../core/json.ts';
-import { BudgetExceeded, StepBudget } from '../../../core/step-budget.ts';
-import { bounds, type CallerSet, OPEN } from '../../../platform/auth/policy/bounds.ts';
-import { compileActions, compilePolicy } from '../../../platform/auth/policy/compile.ts';
-import {
-  type Condition,
-  PolicyError,
-  readPolicy,
-  type Statement,
-} from '../../../platform/auth/policy/document.ts';
-import { limitsClaim } from '../../../platform/auth/policy/open-trust.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { BudgetExceeded, StepBudget } from '../../../base/scheduling/step-budget.ts';
+import { isObject } from '../../../base/text/json.ts';
+import { bounds, type CallerSet, OPEN } from '../../../policy/bounds.ts';
+import { compileActions, compilePolicy } from '../../../policy/compile.ts';
+import { type Condition, PolicyError, readPolicy, type Statement } from '../../../policy/document.ts';
+import { limitsClaim } from '../../../policy/open-trust.ts';
 import { parseJson } from './fields.ts';
 import type { Scope } from './scope.ts';
 

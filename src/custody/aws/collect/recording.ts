@@ -2,7 +2,7 @@
  * The calls of one run, with what was kept of their answers (docs/internals/formats/aws-recording.md). A report is a function of
  * a recording, so a saved one gives the same report without credentials.
  */
-import { isObject } from '../../../core/json.ts';
+import { isObject } from '../../../base/text/json.ts';
 import { type CallName, callRow } from './calls.ts';
 import { keepFields, parseJson } from './fields.ts';
 

@@ -4,12 +4,12 @@
  * no access. Both trust the maker of CloudHSM's devices. A government that can order AWS gets the same answers.
  */
 
-import { type Level, levelOf, worstLevel } from '../../../core/levels.ts';
 import type { Actor } from '../../actors.ts';
 import { assumed, withBasis } from '../../basis.ts';
+import { cell } from '../../cell.ts';
 import { CLEAR, type FactWithoutBasis, TENANT } from '../../facts.ts';
 import { judge, type Question } from '../../judge.ts';
-import { cell } from '../../report/cell.ts';
+import { type Level, levelOf, worstLevel } from '../../levels.ts';
 import { verdictsOf } from '../../table.ts';
 import type { Protection } from '../collect/keys.ts';
 import type { KindFacts } from '../collect/kind.ts';

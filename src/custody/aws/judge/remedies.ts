@@ -1,7 +1,7 @@
 /** The changes that the report offers, with AWS's list prices and what each does not stop. */
 
-import type { Level } from '../../../core/levels.ts';
-import { HOURS_PER_YEAR, prices } from '../../cost/prices.ts';
+import type { Level } from '../../levels.ts';
+import { HOURS_PER_YEAR, prices } from '../../prices.ts';
 import { judgeArrangement } from './arrangements.ts';
 
 export interface AwsRemedy {

@@ -1,5 +1,5 @@
 /** The report on AWS accounts. `--json` prints this value, and the other outputs are made from it. */
-import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../../core/levels.ts';
+import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
 import { type Protection, protections } from '../collect/keys.ts';
 import type { RecordingHead } from '../collect/recording.ts';
 import type { Gap } from '../collect/scope.ts';

@@ -1,7 +1,7 @@
 /** One row for each resource and key, and for each other subject of a finding or gap (RFC 4180). */
 
-import { levelWords } from '../../../core/levels.ts';
-import { printable } from '../../../core/printable.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { levelWords } from '../../levels.ts';
 import type { JudgedKey, JudgedResource } from '../judge/inventory.ts';
 import type { AwsReport } from '../judge/report.ts';
 import { notAwsNotes, outsidersText } from './words.ts';

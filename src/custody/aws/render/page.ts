@@ -1,7 +1,7 @@
 /** The report as one page for a board. It has no script, and loads nothing. */
 
-import { type Level, levelStyles, levels, levelWords } from '../../../core/levels.ts';
-import { type Html, html } from '../../html/escape.ts';
+import { type Html, html } from '../../escape.ts';
+import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
 import type { TwoLevels } from '../judge/arrangements.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
 import { type AwsRemedy, priceNote } from '../judge/remedies.ts';

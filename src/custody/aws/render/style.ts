@@ -1,5 +1,5 @@
 /** The style sheet for phones, desktops and A4 paper. Colour is never the only cue. */
-import { Html } from '../../html/escape.ts';
+import { Html } from '../../escape.ts';
 
 export const awsStyle = new Html(`
 :root { --ink: #0f141a; --soft: #4d5560; --line: #d9dde3; }

@@ -1,5 +1,5 @@
 /** The sentences that the summary and the page share. */
-import { type Level, levelWords } from '../../../core/levels.ts';
+import { type Level, levelWords } from '../../levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
 import { type AwsFinding, findingRows } from '../judge/findings.ts';

@@ -1,0 +1,270 @@
+/**
+ * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline (`server/platform/api/`)
+ * and the services (`server/services/kms/`, ...).
+ */
+import type { AccountId, Region } from '../ids.ts';
+import type { StepBudget } from '../scheduling/step-budget.ts';
+import type { JsonObject } from '../text/json.ts';
+import type { StructureShape } from './shape.ts';
+
+/**
+ * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
+ * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's account, but is
+ * not a member of it.
+ */
+export interface Caller {
+  readonly type:
+    | 'Root'
+    | 'IAMUser'
+    | 'AssumedRole'
+    | 'FederatedUser'
+    | 'WebIdentityUser'
+    | 'Anonymous'
+    | 'Operator'
+    | 'AWSService'
+    | 'XksProxy';
+  readonly account: AccountId;
+  readonly arn: string;
+  readonly principalId: string;
+  readonly accessKeyId?: string;
+  /**
+   * The id of the access key that the operator created, if the caller uses it, or credentials that were obtained with
+   * it in any number of steps. It is `init` for the calls of an init file.
+   */
+  readonly operatorCredential?: string;
+  /** Present for temporary credentials. */
+  readonly session?: SessionClaims;
+  /** The id of the console's link or session that stands in for the credential (server/platform/auth/console-sessions.ts). */
+  readonly consoleKey?: string;
+  /** The path of a session's role, which the session's ARN omits. The default is `/`. */
+  readonly rolePath?: string;
+  /** The token of an OpenID Connect provider. Its bearer can only exchange it for a role. */
+  readonly webIdentity?: WebIdentity;
+  /** The service that calls on the user's behalf, such as `s3.amazonaws.com`. */
+  readonly invokedBy?: string;
+  /** The value of `aws:SourceArn`: the resource on whose behalf a service calls. Absent if it calls for a user. */
+  readonly sourceArn?: string;
+}
+
+/** The content of a verified web identity token. */
+export interface WebIdentity {
+  readonly issuer: string;
+  /** The issuer without its scheme, as condition keys and providers name it. */
+  readonly provider: string;
+  /** The claim `azp` if the token has it, otherwise the `aud` that the provider lists. */
+  readonly audience: string;
+  readonly subject: string;
+  /** The claims that policies can test, keyed by lower-case name. */
+  readonly claims: ReadonlyMap<string, readonly string[]>;
+}
+
+/** The claims in the token of a temporary credential (docs/internals/formats/session-token.md). */
+export interface SessionClaims {
+  readonly accessKeyId: string;
+  /** The id of the session key. Tokens of Lockholm 0.2 have none, and count as expired. */
+  readonly key?: number;
+  readonly type: 'Root' | 'IAMUser' | 'AssumedRole' | 'FederatedUser';
+  readonly account: AccountId;
+  /** The unique id of the role or user behind the session; empty for the account's root. */
+  readonly source: string;
+  /** The name of the role session or of the federated user. */
+  readonly name?: string;
+  /** Seconds since the epoch. */
+  readonly issued: number;
+  readonly expires: number;
+  /** Inline session policies; `managed` refers to managed ones. Both are absent if nothing limits the session. */
+  readonly policies?: readonly string[];
+  readonly managed?: readonly string[];
+  readonly tags?: readonly { readonly Key: string; readonly Value: string }[];
+  /** The keys of the tags that chained sessions inherit. */
+  readonly transitive?: readonly string[];
+  readonly sourceIdentity?: string;
+  /** Inherited from the caller that created the session. */
+  readonly operatorCredential?: string;
+  /** Issuer, audience and subject of the web identity token that the session was made for. */
+  readonly provider?: string;
+  readonly audience?: string;
+  readonly subject?: string;
+  /** The authentication methods that the token lists. */
+  readonly amr?: readonly string[];
+  /** Pads the token to the length that the client requested. */
+  readonly padding?: string;
+}
+
+/** How a request was signed, according to the signature that was verified. */
+export interface Signature {
+  /** Where the signature is, in the words of `s3:authType`. */
+  readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
+  readonly isVersion2?: true;
+  /** The signing time, in milliseconds since the epoch. Version 2 signs none and gets 0, which exceeds any age limit. */
+  readonly time: number;
+  /** The hash of the body that the signature covers, or a placeholder such as UNSIGNED-PAYLOAD. */
+  readonly payloadHash: string;
+}
+
+/** A counter value that an engine issued for one use of one key. */
+export interface KeyUse {
+  readonly keyArn: string;
+  readonly materialId: string;
+  /** The engine session that issued the counter (see keys/engine/protocol/messages.ts, hello). */
+  readonly session: string;
+  readonly counter: number;
+}
+
+/** The policy statement or grant that decided a call. */
+export interface DecidingStatement {
+  readonly kind: string;
+  /** Absent for the policy of the resource, and for a grant. */
+  readonly policy?: string;
+  /** The statement's Sid, or its zero-based index in the policy. */
+  readonly statement?: string;
+  /** The text of the statement at that time. Only in the event of a refused call. */
+  readonly text?: string;
+  /** The conditions that failed, if the statement would otherwise have allowed the call. */
+  readonly unmet?: readonly string[];
+}
+
+/** The reasons why a call was refused. */
+export interface Refusal {
+  readonly action: string;
+  readonly resource: string;
+  /** The kinds of policy in which an Allow was missing. Empty if a statement denied the call. */
+  readonly missing: readonly string[];
+  /** The statements that denied the call, or would have allowed it under other conditions. */
+  readonly statements: readonly DecidingStatement[];
+}
+
+/** Facts that operations and the authoriser add to the journal entry of their call. */
+export interface CallRecord {
+  /** Other accounts that own a resource that the call was allowed to use. Each of them gets an event. */
+  owners: AccountId[];
+  /** The distinct statements that allowed the call. Empty if a built-in rule allowed it. */
+  allowedBy: DecidingStatement[];
+  refusal: Refusal | undefined;
+  resources: string[];
+  uses: KeyUse[];
+  responseElements: JsonObject | null;
+  additionalEventData: JsonObject | null;
+}
+
+/** Commits row writes together with the call's event. See server/platform/database/contract.ts. */
+export type Commit<Change> = (change: Change) => Promise<void>;
+
+export interface Call<Change = unknown> {
+  readonly requestId: string;
+  /** The CloudTrail event id, assigned before the call runs. */
+  readonly eventId: string;
+  /** Milliseconds since the epoch, at arrival. */
+  readonly time: number;
+  readonly service: string;
+  readonly operation: string;
+  /** The caller's account, in which resources are looked up unless an ARN names another. */
+  readonly account: AccountId;
+  readonly region: Region;
+  readonly caller: Caller;
+  readonly sourceIp: string;
+  readonly userAgent: string;
+  readonly referer?: string | undefined;
+  /** The header `x-lockholm-replaces`: the base64 SHA-256 of the policy that PutKeyPolicy is meant to replace. */
+  readonly replaces?: string | undefined;
+  /** Absent for unsigned requests and internal calls. */
+  readonly signature?: Signature | undefined;
+  /**
+   * The TLS version of the client's connection, such as 1.3: the value of `s3:TlsVersion`. It is 0 if the client uses
+   * TLS and its version is unknown; undefined if the connection is not encrypted.
+   */
+  readonly tlsVersion: string | undefined;
+  /** A fixed id for the resource that the call creates. Init files can set it on a server with `--dev`. */
+  readonly chosenId?: string | undefined;
+  readonly record: CallRecord;
+  /** Shared by all policy decisions of the call. */
+  readonly budget: StepBudget;
+  /**
+   * Commits a state change and this call's success event in one transaction. MUST be the last thing that can fail in an
+   * operation. It may be called a second time only after it rejected with StoreError `conflict`.
+   */
+  readonly commit: Commit<Change>;
+}
+
+/**
+ * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted` are
+ * the default of a parameter that the request left out: `Null` finds the key absent, and other operators compare them.
+ */
+export type ConditionValues = (readonly string[] & { readonly isOmitted?: true }) | undefined;
+
+/**
+ * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was created
+ * from, or its account, whose own policies then decide.
+ */
+export type GrantMatch = 'caller' | 'source' | 'account';
+
+/** An action on a resource that must be authorised before an operation runs. */
+export interface Target {
+  readonly action: string;
+  /** Resource ARN, or `*` for actions without one. */
+  readonly resource: string;
+  /** The account that owns the resource. */
+  readonly account: AccountId;
+  /** The Region of the resource, if it differs from the Region of the call. */
+  readonly region?: Region;
+  /** Every authenticated caller is allowed, regardless of policies. */
+  readonly needsNoPermission?: true;
+  /** The resource's own policy, where it has one. */
+  readonly policy?: string;
+  /** If true, identity policies apply only as far as the resource's policy delegates to them. */
+  readonly policyIsRequired?: boolean;
+  /**
+   * Looks up a condition key of the request or resource by its lower-case name. Values are loaded only when a policy
+   * tests them, so the result may be a promise.
+   */
+  readonly conditions?: (key: string) => ConditionValues | Promise<ConditionValues>;
+  /** Looks for a grant that allows the action. It is called only if no policy allows it. */
+  readonly matchGrant?: (caller: Caller) => GrantMatch | undefined | Promise<GrantMatch | undefined>;
+  /** Replaces the ARN in a refusal that must not reveal whether the resource exists: `this resource`. */
+  readonly unnamed?: string;
+}
+
+export interface Operation<Input = unknown, Output = unknown, Resolved = unknown, Change = unknown> {
+  readonly name: string;
+  readonly input: StructureShape;
+  /** null where AWS answers 200 with an empty body. */
+  readonly output: StructureShape | null;
+  readonly readOnly: boolean;
+  /**
+   * Looks up the resources in the input without checking their state. The pipeline authorises `targets` before `run`.
+   */
+  resolve(input: Input, call: Call<Change>): Promise<Resolution<Resolved>> | Resolution<Resolved>;
+  run(input: Input, call: Call<Change>, resolved: Resolved): Promise<Output> | Output;
+  /** Returns the request parameters as CloudTrail shows them: never plaintext, ciphertext, keys or tokens. */
+  audit(input: Input): JsonObject | null;
+}
+
+export interface Resolution<Resolved> {
+  readonly resolved: Resolved;
+  readonly targets: readonly Target[];
+}
+
+export interface Service {
+  /** As in the credential scope: `kms`. */
+  readonly name: string;
+  /** As in CloudTrail: `kms.amazonaws.com`. */
+  readonly eventSource: string;
+  /** The default is AWS's common codes. */
+  readonly faults?: FaultNames;
+  /** Says which operations may add to an account at its limit. See `ServiceDefinition.atLimit`. */
+  readonly atLimit?: Readonly<Record<string, AtLimit | 'internal'>>;
+  readonly operations: ReadonlyMap<string, Operation>;
+}
+
+/**
+ * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from a small daily
+ * allowance of the account: docs/internals/decisions/ledger.md.
+ */
+export type AtLimit = 'refused' | 'overdraft' | 'allowed';
+
+/** A service's codes for the errors that the platform raises. */
+export interface FaultNames {
+  readonly quota: string;
+  readonly internal: string;
+  readonly unavailable: string;
+}

@@ -1,0 +1,49 @@
+/**
+ * Reads and writes public keys in files. Outside keys/engine/ and keys/hsm/, only this module exports keys, and only public ones.
+ */
+import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
+
+/**
+ * Returns the SubjectPublicKeyInfo in DER (RFC 5280, section 4.1) of the public key or certificate in a PEM text.
+ * Throws OpenSSL's error if there is none, and refuses a private key, from which Node would derive the public one.
+ */
+export function spkiOfPem(pem: Buffer): Buffer {
+  if (pem.includes('PRIVATE KEY-----')) throw new Error('it is a private key');
+  return createPublicKey({ key: pem, format: 'pem' }).export({ type: 'spki', format: 'der' });
+}
+
+/** Returns a public key as a JSON Web Key, or undefined if it has no such form. */
+export function jwkOfSpki(spki: Buffer): webcrypto.JsonWebKey | undefined {
+  try {
+    return createPublicKey({ key: spki, format: 'der', type: 'spki' }).export({ format: 'jwk' });
+  } catch {
+    return undefined;
+  }
+}
+
+const RECIPIENT_SIZES: readonly (number | undefined)[] = [2048, 3072, 4096];
+/** A larger exponent would make encryption slow. */
+const MAX_EXPONENT = 2n ** 32n;
+
+/**
+ * Parses the public key of a recipient. Returns undefined unless it is an RSA key of 2048, 3072 or 4096 bits with an
+ * exponent above 1 and below 2^32.
+ */
+export function recipientKey(spki: Uint8Array): KeyObject | undefined {
+  let key: KeyObject;
+  try {
+    key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
+  } catch {
+    return undefined;
+  }
+  const { modulusLength, publicExponent = MAX_EXPONENT } = key.asymmetricKeyDetails ?? {};
+  const fits =
+    RECIPIENT_SIZES.includes(modulusLength) && publicExponent > 1n && publicExponent < MAX_EXPONENT;
+  return key.asymmetricKeyType === 'rsa' && fits ? key : undefined;
+}
+
+/** Returns a public key in PEM. Throws if `spki` is not a SubjectPublicKeyInfo. */
+export const pemOfSpki = (spki: Uint8Array): string =>
+  createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
+    .export({ type: 'spki', format: 'pem' })
+    .toString();

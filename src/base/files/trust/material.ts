@@ -1,0 +1,134 @@
+/**
+ * Trust material: a certificate with its key, or certificates to trust. All of it expires, and a process that reads it
+ * only at its start fails months later, although the files were renewed in time. So it is read again every two seconds.
+ * A new version is used for new connections if it is valid. Otherwise the previous one stays, and `rejection` says why.
+ */
+import { createPublicKey, X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { createSecureContext, getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../../errors.ts';
+import { repeat } from '../../scheduling/repeat.ts';
+import { certificatesIn, type Purpose, type TlsCertificate, Validity } from './validity.ts';
+
+/** A configured certificate or key is unreadable or malformed, or the two do not match. */
+export class TlsError extends Error {
+  override readonly name = 'TlsError';
+}
+
+export interface TrustSource<T> {
+  /** Names the setting and its files in messages. */
+  readonly name: string;
+  /** Returns the present version, or throws. It runs every two seconds, so it MUST be quick. */
+  read(): T;
+  /** Throws if the version is malformed. It runs only for a version that differs from the one in use. */
+  check(value: T): Validity;
+}
+
+/** Polling follows symbolic links, which Kubernetes swaps to renew a certificate. */
+const POLL_MS = 2000;
+
+export class TrustMaterial<T> {
+  /** Why the present version of the source is not in use, or undefined if it is. */
+  rejection: string | undefined;
+  readonly #source: TrustSource<T>;
+  readonly #followers: (() => void)[] = [];
+  readonly #stop: () => void;
+  #inUse: { readonly value: T; readonly validity: Validity } | undefined;
+
+  /** Reads the source now and until `close`. Never throws. */
+  constructor(source: TrustSource<T>) {
+    this.#source = source;
+    this.#stop = repeat(POLL_MS, () => this.refresh(), { startsNow: true });
+  }
+
+  get name(): string {
+    return this.#source.name;
+  }
+
+  /** Throws TlsError if no version could be read so far. */
+  get current(): T {
+    if (this.#inUse === undefined) throw new TlsError(this.rejection);
+    return this.#inUse.value;
+  }
+
+  get validity(): Validity | undefined {
+    return this.#inUse?.validity;
+  }
+
+  /** Calls `changed` after each new version, and each new rejection. */
+  follow(changed: () => void): void {
+    this.#followers.push(changed);
+  }
+
+  /** Reads the source now. A rejected version is checked again, because a certificate that is not valid yet becomes valid. */
+  refresh(): void {
+    const [inUse, rejection] = [this.#inUse, this.rejection];
+    try {
+      this.#adopt(this.#source.read());
+      this.rejection = undefined;
+    } catch (error) {
+      this.rejection = `${this.name} cannot be used: ${messageOf(error)}`;
+    }
+    if (inUse !== this.#inUse || rejection !== this.rejection)
+      for (const changed of this.#followers) changed();
+  }
+
+  close(): void {
+    this.#stop();
+  }
+
+  /** The first version is used even if it has expired. Stopping the server instead would also lock its attended HSMs. */
+  #adopt(value: T): void {
+    if (this.#inUse !== undefined && isDeepStrictEqual(value, this.#inUse.value)) return;
+    const validity = this.#source.check(value);
+    const refusal = this.#inUse && validity.refusalToReplace(this.#inUse.validity, Date.now());
+    if (refusal !== undefined) throw new Error(refusal);
+    this.#inUse = { value, validity };
+  }
+}
+
+/** The source of certificates to trust, in PEM. It refuses an empty list, with which Node would trust the public CAs. */
+export const authorities = (name: string, read: () => string): TrustSource<string> => ({
+  name,
+  read,
+  check: (pem) => new Validity(pem, 'authorities'),
+});
+
+export const authoritiesFile = (setting: string, path: string): TrustSource<string> =>
+  authorities(`${setting} ${path}`, () => readFileSync(path, 'utf8'));
+
+/**
+ * Keeps the default CAs of this thread current, because Node reads NODE_EXTRA_CA_CERTS only at its start. Code that keeps
+ * a TLS context with the default CAs MUST replace it when `getCACertificates()` returns another array.
+ */
+export function followExtraAuthorities(extra: TrustMaterial<string> | undefined): void {
+  extra?.follow(() => {
+    if (extra.rejection === undefined)
+      setDefaultCACertificates([
+        ...getCACertificates('bundled'),
+        ...certificatesIn(extra.current).map(String),
+      ]);
+  });
+}
+
+/** The source of a certificate with its chain, and its key. */
+export const certificateFiles = (
+  name: string,
+  certPath: string,
+  keyPath: string,
+  purpose: Purpose,
+): TrustSource<TlsCertificate> => ({
+  name,
+  read: () => ({ cert: readFileSync(certPath, 'utf8'), key: readFileSync(keyPath, 'utf8') }),
+  check(certificate) {
+    const { cert, key } = certificate;
+    // Throws if one of them is not PEM, or the key belongs to another certificate.
+    createSecureContext(certificate);
+    // That check accepts an empty key, and one of another algorithm. Both occur midway through a renewal.
+    const block = key.split(/(?=-----BEGIN )/).find((each) => each.includes('PRIVATE KEY-----'));
+    if (block === undefined || !createPublicKey(block).equals(new X509Certificate(cert).publicKey))
+      throw new Error('the key file does not contain the key of the certificate');
+    return new Validity(cert, purpose);
+  },
+});

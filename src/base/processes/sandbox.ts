@@ -1,0 +1,83 @@
+/**
+ * The sandbox of engines and HSMs: Node's permission model ("Permissions" in its documentation). It allows only
+ * reading their own source while it loads. `--no-experimental-sqlite` is necessary because `node:sqlite` opens any
+ * path under `--permission`. Never allow workers: a worker can drop the restrictions.
+ */
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { findPackageJSON } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { programFolder } from '../program-file.ts';
+
+/** In a build, each sandboxed program is one file that contains its libraries. */
+const isBundled = !import.meta.filename.endsWith('.ts');
+
+/** Starts a program in the sandbox without this process's environment. `flags` come from `sandboxFlags`. */
+export function startSandboxed(
+  flags: readonly string[],
+  program: readonly string[],
+  stdio: StdioOptions,
+): ChildProcess {
+  const cache = compileCache();
+  return spawn(process.execPath, [...flags, ...cache.flags, ...program], {
+    cwd: '/',
+    env: cache.environment,
+    stdio,
+  });
+}
+
+/**
+ * Grants access to Node's compile cache when running from source, to avoid stripping types at every start. Anyone who
+ * can write the cache that `npm run` configures can already write the source. An installed program is JavaScript, and
+ * never gets a cache.
+ */
+function compileCache(): { readonly flags: readonly string[]; readonly environment: NodeJS.ProcessEnv } {
+  const { NODE_COMPILE_CACHE } = process.env;
+  if (!NODE_COMPILE_CACHE || isBundled) return { flags: [], environment: {} };
+  const path = resolve(NODE_COMPILE_CACHE);
+  return {
+    flags: [`--allow-fs-read=${path}`, `--allow-fs-write=${path}`],
+    environment: { NODE_COMPILE_CACHE: path },
+  };
+}
+
+/** Returns Node's flags for a program with source in these folders of `src/`, and with these packages. */
+function sandboxFlags(folders: readonly string[], packages: readonly string[] = []): readonly string[] {
+  const readable = [
+    ...folders.map((folder) => join(programFolder, folder)),
+    join(programFolder, '..', 'package.json'),
+    ...(isBundled ? [] : packageFolders(packages)),
+  ];
+  return ['--permission', '--no-experimental-sqlite', ...readable.map((path) => `--allow-fs-read=${path}`)];
+}
+
+/** Algorithms that `node:crypto` lacks. */
+const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
+
+/** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */
+export const engineFlags = (): readonly string[] =>
+  sandboxFlags(['base', 'keys/algorithms', 'keys/engine', 'keys/seal/file'], ENGINE_PACKAGES);
+
+/** Returns Node's flags that let an HSM read only its own source and its libraries for curves and ASN.1. */
+export const hsmFlags = (): readonly string[] =>
+  sandboxFlags(
+    ['base', 'keys/algorithms', 'keys/pkcs11/constants.ts', 'keys/engine', 'keys/hsm'],
+    ['@noble/curves', '@peculiar/asn1-csr', '@peculiar/asn1-schema', '@peculiar/asn1-x509'],
+  );
+
+/** The folders of the packages and of everything that they depend on. */
+function packageFolders(names: readonly string[]): readonly string[] {
+  const found = new Set<string>();
+  const add = (name: string, from: string): void => {
+    const manifest = findPackageJSON(name, pathToFileURL(from));
+    if (manifest === undefined) throw new Error(`the package ${name} is not installed`);
+    const folder = dirname(manifest);
+    if (found.has(folder)) return;
+    found.add(folder);
+    const { dependencies = {} } = JSON.parse(readFileSync(manifest, 'utf8')) as { dependencies?: object };
+    for (const dependency of Object.keys(dependencies)) add(dependency, manifest);
+  };
+  for (const name of names) add(name, import.meta.filename);
+  return [...found];
+}

@@ -1,0 +1,28 @@
+/**
+ * Locates the entry points of Lockholm's processes and threads. In a clone they are TypeScript files. The published
+ * package has one JavaScript file for each, with common code in `shared/` (tools/build.mjs).
+ */
+import { extname, join } from 'node:path';
+
+/** `src/` in a clone, `dist/` in an installation. This module is one folder below it in both. */
+export const programFolder = join(import.meta.dirname, '..');
+
+/** All entry points except `main`, which starts them. */
+export const programs = [
+  'keys/engine/main',
+  'keys/hsm/main',
+  'keys/hsm-host/main',
+  'keys/hsm-host/broker/main',
+  'keys/volume-host/main',
+  'server/front/main',
+  'keys/seal/device-main',
+  'server/services/s3/content/body-worker',
+  'server/custody/thread/worker',
+  'server/backup/repository/main',
+  'server/platform/database/sqlite/worker',
+  'server/platform/database/sqlite/erase-worker',
+] as const;
+
+/** Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation. */
+export const programFile = (program: (typeof programs)[number]): string =>
+  join(programFolder, `${program}${extname(import.meta.filename)}`);

@@ -1,0 +1,20 @@
+import { asParty, SERVER } from './party.ts';
+
+/**
+ * Makes concurrent callers share runs of `work`, such as erasing deleted rows. A call during a run waits for the next
+ * run, because the current one may have missed what the caller needs. A run does not wait for the turn of the
+ * party that began it.
+ */
+export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> {
+  let running: Promise<void> = Promise.resolve();
+  let next: Promise<void> | undefined;
+  return () => {
+    next ??= running.then(async () => {
+      next = undefined;
+      const run = Promise.resolve(asParty(SERVER, work)).then(() => undefined);
+      running = run.catch(() => undefined);
+      await run;
+    });
+    return next;
+  };
+}

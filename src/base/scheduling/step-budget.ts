@@ -1,0 +1,53 @@
+/**
+ * Bounds work that is the product of two lists that tenants control (docs/internals/decisions/taking-turns.md#step-budgets). A step costs
+ * about as much as comparing one character. Steps are counted instead of time, so a busy machine refuses nothing more.
+ */
+import { ServiceError } from '../errors.ts';
+import { yieldIfDue, yieldNow } from './time-slice.ts';
+
+/** The steps that a call may take without yielding to the event loop. */
+const STEPS_PER_TURN = { signed: 4_000_000, unsigned: 1_000_000 } as const;
+/** The steps that a batch may take in total. */
+const STEPS_PER_CALL = 100_000_000;
+/** The fixed cost of one item of a batch, such as building its result or its error. */
+const ITEM_STEPS = 4000;
+
+/** Refuses the whole call. It is not AccessDeniedException, which some operations catch and continue after. */
+export class BudgetExceeded extends ServiceError {
+  constructor() {
+    super(
+      'ValidationException',
+      'The request is too complex to evaluate. Send fewer or shorter values, or simplify the policies or rules that apply to it.',
+    );
+  }
+}
+
+/** The steps that one call has left. */
+export class StepBudget {
+  readonly #perTurn: number;
+  #inTurn = 0;
+  #inEarlierTurns = 0;
+
+  constructor(kind: keyof typeof STEPS_PER_TURN = 'signed') {
+    this.#perTurn = STEPS_PER_TURN[kind];
+  }
+
+  /** Throws BudgetExceeded if the steps are not available, and then on every later use. */
+  spend(steps: number): void {
+    this.#inTurn += steps;
+    if (this.#inTurn > this.#perTurn) throw new BudgetExceeded();
+  }
+
+  /**
+   * Await this before each item of a batch. It yields to the event loop when a quarter of the turn's steps are spent,
+   * so each item has at least three quarters. Rejects with BudgetExceeded.
+   */
+  async nextItem(): Promise<void> {
+    this.spend(ITEM_STEPS);
+    if (this.#inTurn < this.#perTurn / 4) return yieldIfDue();
+    if (this.#inEarlierTurns > STEPS_PER_CALL) this.spend(this.#perTurn);
+    await yieldNow();
+    this.#inEarlierTurns += this.#inTurn;
+    this.#inTurn = 0;
+  }
+}

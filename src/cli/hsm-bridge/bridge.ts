@@ -1,0 +1,115 @@
+/**
+ * Serves an HSM cluster to p11-kit's PKCS #11 module, p11-kit-client.so (docs/use/pkcs11.md). The bridge holds
+ * sessions and passwords, but no keys. Every rule about keys is enforced by the HSMs.
+ */
+import type { Readable, Writable } from 'node:stream';
+import { messageOf } from '../../base/errors.ts';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { FrameError, Reader, Writer } from '../../base/wire/codec.ts';
+import { HsmError, pkcs11Results } from '../../keys/hsm/protocol/errors.ts';
+import { results } from '../../keys/pkcs11/constants.ts';
+import { Application, type OperationKind } from './application.ts';
+import type { BridgedCluster } from './cluster.ts';
+import { CallError, type ResultName } from './errors.ts';
+import { cryptographyFunctions } from './functions/cryptography.ts';
+import type { Pkcs11Function } from './functions/define.ts';
+import { objectFunctions } from './functions/objects.ts';
+import { sessionFunctions } from './functions/sessions.ts';
+import { tokenFunctions } from './functions/token.ts';
+import { serveStream } from './rpc/stream.ts';
+import { number, type Returned } from './rpc/values.ts';
+
+/** The functions that the bridge supports. Any other returns CKR_FUNCTION_NOT_SUPPORTED. */
+export const functions = {
+  ...tokenFunctions,
+  ...sessionFunctions,
+  ...objectFunctions,
+  ...cryptographyFunctions,
+};
+
+const byId = new Map(Object.entries(functions).map(([name, each]) => [each.id, { name, ...each }]));
+const ERROR_ID = 0;
+const LOGIN_QUEUE = 'login';
+/** Replies are encoded synchronously, so all of them can share this. */
+const writer = new Writer();
+
+/** Serves one application, which has its own login. Resolves when it has disconnected and is logged out. */
+export async function serveApplication(
+  cluster: BridgedCluster,
+  input: Readable,
+  output: Writable,
+): Promise<void> {
+  const application = new Application(cluster);
+  const queues = new TaskQueue();
+  await serveStream(input, output, (version) => async (body, isTooLarge) => {
+    const called = body.length < 4 ? undefined : byId.get(body.readUInt32BE());
+    if (called === undefined) return encodeFailure('CKR_FUNCTION_NOT_SUPPORTED');
+    try {
+      if (isTooLarge) await refuseTooLarge(application, queues, called.name, body);
+      const values = decodeArguments(called, new Reader(body, 4), version);
+      const run = () => called.run(application, ...values);
+      const queue = called.queue === 'login' ? LOGIN_QUEUE : String(values[0]);
+      const returned = await (called.queue === 'none' ? run() : queues.run(run, queue));
+      return encodeReply(called.id, called.returns, returned as readonly unknown[]);
+    } catch (error) {
+      const [result, why] = [resultOf(error, called), messageOf(error)];
+      if (why !== '') cluster.report(`${called.name} returned ${result}: ${why}`);
+      return encodeFailure(result);
+    }
+  });
+  // A login that is still under way would otherwise stay open.
+  await queues.run(() => application.closeAllSessions(), LOGIN_QUEUE);
+}
+
+const operationsByFunction = new Map<string, OperationKind>(
+  (['Encrypt', 'Decrypt', 'Digest', 'Sign', 'Verify'] as const).flatMap((name) =>
+    ['', 'Update', 'Final'].map((part) => [`C_${name}${part}`, name.toLowerCase() as OperationKind] as const),
+  ),
+);
+
+/** Always rejects. Like any other error, it ends the operation, so that the session can begin another one. */
+async function refuseTooLarge(
+  application: Application,
+  queues: TaskQueue,
+  name: string,
+  start: Buffer,
+): Promise<never> {
+  const kind = operationsByFunction.get(name);
+  if (kind !== undefined) {
+    const reader = new Reader(start, 4);
+    reader.text();
+    const session = reader.u64();
+    await queues.run(() => application.session(session).operations.delete(kind), String(session));
+  }
+  throw new CallError(
+    kind ? 'CKR_DATA_LEN_RANGE' : 'CKR_DEVICE_MEMORY',
+    'one call takes 16 MiB at most, or 4 MiB while many large ones run',
+  );
+}
+
+export const signatureOf = (values: readonly { readonly signature: string }[]): string =>
+  values.map(({ signature }) => signature).join('');
+
+function decodeArguments({ takes }: Pkcs11Function, reader: Reader, version: number): unknown[] {
+  if (reader.text() !== signatureOf(takes)) throw new FrameError('the signature is not that of the function');
+  const values = takes.map((argument) => argument.read(reader, version));
+  reader.end();
+  return values;
+}
+
+function encodeReply(id: number, returns: readonly Returned<unknown>[], values: readonly unknown[]): Buffer {
+  writer.truncate(0);
+  writer.u32(id);
+  writer.text(signatureOf(returns));
+  for (const [index, each] of returns.entries()) each.write(writer, values[index]);
+  return writer.take();
+}
+
+const encodeFailure = (result: ResultName): Buffer => encodeReply(ERROR_ID, [number], [results[result]]);
+
+function resultOf(error: unknown, { notFound }: Pkcs11Function): ResultName {
+  if (error instanceof CallError) return error.result;
+  if (error instanceof FrameError) return 'CKR_ARGUMENTS_BAD';
+  if (!(error instanceof HsmError)) return 'CKR_GENERAL_ERROR';
+  return (error.code === 'not-found' ? notFound : undefined) ?? pkcs11Results[error.code];
+}

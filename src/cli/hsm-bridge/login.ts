@@ -1,0 +1,108 @@
+/** The login of one application. It keeps the password, to log in to another HSM if the current one fails. */
+import { HsmError, NOT_LOGGED_IN } from '../../keys/hsm/protocol/errors.ts';
+import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/messages.ts';
+import { CKA } from '../../keys/pkcs11/constants.ts';
+import type { BridgedCluster, Credentials, Route } from './cluster.ts';
+import { CallError } from './errors.ts';
+
+/** Only these calls are repeated after a lost reply. Repeating another could create a second key. */
+const repeatable: ReadonlySet<MessageName> = new Set([
+  'findObjects',
+  'getAttributes',
+  'checkOperation',
+  'sign',
+  'verify',
+  'encryptData',
+  'decryptData',
+  'random',
+]);
+const MAX_ATTEMPTS = 3;
+/** How long the result of a check is reused. */
+const CHECK_MS = 1000;
+
+export class Login {
+  readonly #cluster: BridgedCluster;
+  /** Undefined once the login has ended. */
+  #credentials: Credentials | undefined;
+  #route: Route;
+  #reconnecting: Promise<Route> | undefined;
+  #lastCheck: { readonly of: string; readonly size: number; readonly until: number } | undefined;
+
+  private constructor(cluster: BridgedCluster, credentials: Credentials, route: Route) {
+    this.#cluster = cluster;
+    this.#credentials = credentials;
+    this.#route = route;
+  }
+
+  /** Rejects as `Cluster.login` does. */
+  static async open(cluster: BridgedCluster, credentials: Credentials): Promise<Login> {
+    return new Login(cluster, credentials, await cluster.login(credentials));
+  }
+
+  get isOpen(): boolean {
+    return this.#credentials !== undefined;
+  }
+
+  /** Calls an HSM of the cluster. Rejects with HsmError or CallError. */
+  async call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
+    if (!repeatable.has(name)) this.#lastCheck = undefined;
+    for (let attempt = 1; ; attempt += 1) {
+      const { connection } = this.#route.connection.open ? this.#route : await this.#reconnect();
+      try {
+        return await connection.call(name, request);
+      } catch (error) {
+        if (!(error instanceof HsmError)) throw error;
+        // The HSM ends a login when it is locked, or when the user's password changes.
+        const wasEnded = error.code === 'not-allowed' && error.message === NOT_LOGGED_IN;
+        if (!wasEnded && error.code !== 'unavailable' && error.code !== 'state') throw error;
+        connection.close();
+        if (attempt === MAX_ATTEMPTS || !(wasEnded || repeatable.has(name))) throw error;
+      }
+    }
+  }
+
+  /**
+   * Returns the size of an operation's output, if the HSM allows it. A series of signatures is checked once a second,
+   * which halves the calls. The HSM repeats the check for each signature.
+   */
+  async check(request: RequestOf<'checkOperation'>): Promise<number> {
+    if (request.function !== CKA.SIGN) return (await this.call('checkOperation', request)).size;
+    const { type, hash, mgf, saltLength } = request.mechanism;
+    const [of, now] = [[request.handle, type, hash, mgf, saltLength].join(), performance.now()];
+    if (this.#lastCheck?.of === of && now < this.#lastCheck.until) return this.#lastCheck.size;
+    const { size } = await this.call('checkOperation', request);
+    this.#lastCheck = { of, size, until: now + CHECK_MS };
+    return size;
+  }
+
+  /** The HSM deletes the session objects when the connection closes. */
+  close(): void {
+    this.#credentials = undefined;
+    this.#route.connection.close();
+  }
+
+  /** Concurrent calls share one attempt. */
+  #reconnect(): Promise<Route> {
+    this.#reconnecting ??= this.#loginAgain().finally(() => {
+      this.#reconnecting = undefined;
+    });
+    return this.#reconnecting;
+  }
+
+  async #loginAgain(): Promise<Route> {
+    if (this.#credentials === undefined) throw new CallError('CKR_USER_NOT_LOGGED_IN');
+    const { user } = this.#credentials;
+    this.#cluster.avoid(this.#route.address, 'the login was lost');
+    try {
+      this.#route = await this.#cluster.login(this.#credentials);
+    } catch (error) {
+      if (!(error instanceof HsmError && error.code === 'wrong-credential')) throw error;
+      // Further attempts would use up the logins that the HSM allows this machine.
+      this.close();
+      throw new CallError('CKR_USER_NOT_LOGGED_IN', `the password of ${user} is no longer valid`);
+    }
+    if (this.isOpen) this.#cluster.report(`${user} now uses the HSM at ${this.#route.address}.`);
+    else this.close();
+    return this.#route;
+  }
+}

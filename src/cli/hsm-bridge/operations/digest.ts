@@ -1,0 +1,18 @@
+import { createHash } from 'node:crypto';
+import { type Hash, hashes } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { EMPTY } from '../rpc/values.ts';
+import type { Operation } from './operation.ts';
+
+/** A digest needs no key, so the bridge computes it. */
+export function createDigest(name: Hash): Operation {
+  const hash = createHash(name);
+  return {
+    heldBytes: 0,
+    outputSize: (_, isLast) => (isLast ? hashes[name].size : 0),
+    async update(data) {
+      hash.update(data);
+      return EMPTY;
+    },
+    finish: async (data) => hash.copy().update(data).digest(),
+  };
+}

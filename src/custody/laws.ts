@@ -1,0 +1,124 @@
+/**
+ * The laws that a party can be under: the countries and territories of ISO 3166-1, the EU and the EEA. `Intl` supplies
+ * only their names, because it lacks the EEA and accepts regions that have no law, such as the United Nations.
+ */
+
+import { didYouMean } from '../base/text/did-you-mean.ts';
+
+declare const brand: unique symbol;
+/** A two-letter code of ISO 3166-1, `EU` or `EEA`. */
+export type Law = string & { readonly [brand]: 'Law' };
+
+const codes = (text: string) => text.split(/\s+/) as Law[];
+
+export const allLaws: readonly Law[] = codes(`EU EEA
+  AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ
+  CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR
+  GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP
+  KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME MF MG MH MK ML MM MN MO MP MQ MR MS MT
+  MU MV MW MX MY MZ NA NC NE NF NG NI NL NO NP NR NU NZ OM PA PE PF PG PH PK PL PM PN PR PS PT PW PY QA RE RO RS RU RW
+  SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ
+  UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW`);
+
+/** The direct parts of each law. A territory counts as a part wherever an order from the whole might reach it. */
+const parts: Readonly<Record<string, string>> = {
+  EEA: 'EU IS LI NO',
+  EU: 'AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT RO SE SI SK',
+  AU: 'CC CX HM NF',
+  CN: 'HK MO',
+  DK: 'FO GL',
+  FI: 'AX',
+  FR: 'BL GF GP MF MQ NC PF PM RE TF WF YT',
+  GB: 'AI BM FK GG GI GS IM IO JE KY MS PN SH TC VG',
+  NL: 'AW BQ CW SX',
+  NO: 'BV SJ',
+  NZ: 'CK NU TK',
+  US: 'AS GU MP PR UM VI',
+};
+
+/** The adjective of a law, then its other names. */
+const words: Readonly<Record<string, readonly string[]>> = {
+  AT: ['Austrian'],
+  AU: ['Australian'],
+  BE: ['Belgian'],
+  BR: ['Brazilian'],
+  CA: ['Canadian'],
+  CH: ['Swiss'],
+  CN: ['Chinese', 'PRC'],
+  CZ: ['Czech', 'Czech Republic'],
+  DE: ['German'],
+  DK: ['Danish'],
+  EEA: ['EEA'],
+  ES: ['Spanish'],
+  EU: ['EU', 'European'],
+  FI: ['Finnish'],
+  FR: ['French'],
+  GB: ['UK', 'British', 'Britain', 'Great Britain'],
+  HK: ['Hong Kong'],
+  IE: ['Irish'],
+  IL: ['Israeli'],
+  IN: ['Indian'],
+  IS: ['Icelandic'],
+  IT: ['Italian'],
+  JP: ['Japanese'],
+  KR: ['South Korean'],
+  NL: ['Dutch', 'Holland'],
+  NO: ['Norwegian'],
+  PL: ['Polish'],
+  PT: ['Portuguese'],
+  RU: ['Russian'],
+  SE: ['Swedish'],
+  TR: ['Turkish', 'Turkey'],
+  UA: ['Ukrainian'],
+  US: ['US', 'USA', 'American', 'United States of America'],
+};
+
+let regions: Intl.DisplayNames | undefined;
+
+/** Returns the English name, such as `Germany`. */
+export function lawName(law: Law): string {
+  regions ??= new Intl.DisplayNames('en', { type: 'region' });
+  return law === 'EEA' ? 'European Economic Area' : (regions.of(law) ?? law);
+}
+
+/** Returns a word such as `German` or `US`, or undefined if the law is known only by its name. */
+export const lawAdjective = (law: Law): string | undefined => words[law]?.[0];
+
+const namesOf = (law: Law): readonly string[] => [lawName(law), ...(words[law] ?? [])];
+
+/** Ignores case, accents, punctuation and a leading article. */
+const normalize = (name: string): string =>
+  name
+    .normalize('NFD')
+    .toLowerCase()
+    .replace(/^\s*the /, '')
+    .replaceAll('&', 'and')
+    .replaceAll(/[\p{M}\p{P}\s]/gu, '');
+
+const byCode: ReadonlyMap<string, Law> = new Map(allLaws.map((law) => [law, law]));
+let byName: ReadonlyMap<string, Law> | undefined;
+
+/** Accepts a code, an English name or a common alias, in any case. Returns undefined for anything else. */
+export function parseLaw(text: string): Law | undefined {
+  // Other punctuation stays, so that `n/a` is not Namibia.
+  const law = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
+  if (law !== undefined) return law;
+  byName ??= new Map(allLaws.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
+  return byName.get(normalize(text));
+}
+
+/** Returns the reason why `parseLaw` refuses a text, with a suggestion if a name is similar. */
+export function unknownLaw(text: string): string {
+  // Any short text is within two letters of some name.
+  const hint = text.length < 4 ? '' : didYouMean(text, allLaws.flatMap(namesOf));
+  return `${JSON.stringify(text)} is not a country, the EU or the EEA${hint}`;
+}
+
+const contains = (whole: Law, part: Law): boolean =>
+  whole === part || (parts[whole] !== undefined && codes(parts[whole]).some((each) => contains(each, part)));
+
+/** Whether either law contains the other, so that an order under one may reach a party under the other. */
+export const lawsOverlap = (one: Law, other: Law): boolean => contains(one, other) || contains(other, one);
+
+/** The answer to "who rents this machine out?" for a machine of one's own. */
+export const OWN_HARDWARE = 'nobody';

@@ -1,0 +1,146 @@
+/**
+ * The five levels of an answer to "Can they read it without you?" (docs/reference/custody.md, "Levels"). The API, the
+ * command line, the console and the reports all use them.
+ */
+
+import type { CompareEncryptionResponse, EncryptionWay, Level } from '../base/aws/shapes/lockholm.ts';
+
+export type { Level };
+
+/** The levels from worst to best. Not known never counts as No, because an unknown party may have the key. */
+export const levels = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const satisfies Level[];
+
+export interface LevelStyle {
+  /** In an answer, "Only through" is followed by the parties that are needed. */
+  readonly words: string;
+  readonly meaning: string;
+  readonly colour: 'red' | 'amber' | 'grey' | 'blue' | 'green';
+  readonly exitCode: 0 | 3 | 4;
+}
+
+export const levelStyles: Readonly<Record<Level, LevelStyle>> = {
+  'for-ever': {
+    words: 'Yes, for ever',
+    meaning: 'They can take the key, and read every copy of the data from then on.',
+    colour: 'red',
+    exitCode: 3,
+  },
+  'for-now': {
+    words: 'Yes, for now',
+    meaning: 'They cannot take the key, but can use it or see the data pass, until that is cut off.',
+    colour: 'amber',
+    exitCode: 3,
+  },
+  'not-known': {
+    words: 'Not known',
+    meaning: 'The records cannot exclude it. Count it as yes.',
+    colour: 'grey',
+    exitCode: 4,
+  },
+  'only-through': {
+    words: 'Only through',
+    meaning: 'They need others, who can refuse.',
+    colour: 'blue',
+    exitCode: 0,
+  },
+  no: { words: 'No', meaning: 'They have nothing that would help.', colour: 'green', exitCode: 0 },
+};
+
+/** Returns the words of a level. `whom` names the parties that are needed, and matters only for "Only through". */
+export const levelWords = (level: Level, whom = 'you'): string =>
+  level === 'only-through' ? `${levelStyles[level].words} ${whom}` : levelStyles[level].words;
+
+/** Returns a negative number if `a` is worse than `b`, so that sorting puts the worst level first. */
+export const compareLevels = (a: Level, b: Level): number => levels.indexOf(a) - levels.indexOf(b);
+
+/** Returns the worst of the levels, or `no` if there are none. */
+export const worstLevel = (all: readonly Level[]): Level =>
+  levels.find((level) => all.includes(level)) ?? 'no';
+
+/** Whether the party can read the data without help. */
+export const isYes = (level: Level): boolean => level === 'for-ever' || level === 'for-now';
+
+/** Whether it is certain that the party cannot read the data without help. */
+export const isSafe = (level: Level): boolean => level === 'only-through' || level === 'no';
+
+/** The parts of a verdict that decide its level. The cells of the JSON report have this shape. */
+export interface LeveledVerdict {
+  /** Only `alone` and `not known` matter here. */
+  readonly answer: string;
+  readonly ways: readonly { readonly brings: 'locked copy' | 'part' | 'nothing' }[];
+  /** Set if a way needs an unknown party. */
+  readonly notKnown?: true;
+  readonly fromNextStart?: LeveledVerdict;
+}
+
+/** M: can the party take the key material? U: can it use the key? P: can it see plaintext pass? */
+export type Verdicts = Readonly<Record<'M' | 'U' | 'P', LeveledVerdict>>;
+
+/** Returns the level of one question, now or from the next start. Needing a restart never softens it. */
+export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict): Level {
+  const both = [verdict, verdict.fromNextStart ?? verdict];
+  if (both.some(({ answer }) => answer === 'alone')) return question === 'M' ? 'for-ever' : 'for-now';
+  if (both.some(({ answer, notKnown }) => answer === 'not known' || notKnown)) return 'not-known';
+  return both.some(({ ways }) => ways.some(({ brings }) => brings !== 'nothing')) ? 'only-through' : 'no';
+}
+
+/** Returns the level of a party's six verdicts. */
+export const levelOf = ({ M, U, P }: Verdicts): Level =>
+  worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
+
+/** Parses a level, given as `for-now` or as its words, such as `Yes, for now`. Returns undefined for other text. */
+export function parseLevel(text: string): Level | undefined {
+  const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
+  return levels.find((level) =>
+    [level, levelStyles[level].words, levelWords(level)].map(simplify).includes(simplify(text)),
+  );
+}
+
+/**
+ * Whether an answer fails a check whose limit is the given level or a worse one. An answer that is not known may be
+ * the worst, so it fails every check.
+ */
+export const failsLimit = (level: Level, limit: Level): boolean =>
+  level === 'not-known' || compareLevels(level, limit) <= 0;
+
+/** Every answer rests on these assumptions. They are shown once, and not with each answer. */
+export const assumptions: readonly string[] = [
+  'The releases that you install are honest, and the declared set-up is true.',
+  'What was read stays read. No answer covers copies that a client made, or that you handed out.',
+  'A government that breaks in counts as an intruder.',
+  'The answers say what is possible, not what is lawful.',
+];
+
+/** Explains why HSMs on the server get the same answer as an exported key, unlike in the usual teaching. */
+export const WHY_HSMS_DO_NOT_HELP =
+  'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so the administrator of their machine can take the keys, and that of the server can use any connected key store.';
+
+/**
+ * Returns the column of a comparison whose next step is shown first: one that can read data under the default key, and
+ * a government if there is one. Its step is the way that the conclusion names.
+ */
+export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
+  const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));
+  return open.find((column) => Parties[column]?.Actor.startsWith('authority:')) ?? open[0] ?? 0;
+}
+
+/** Joins the parts of an answer into one or two paragraphs. `after` is the answer that the next step promises. */
+export function answerParagraphs(
+  [answer, because, noticed]: readonly [string, string, string],
+  next: string,
+  after: string | undefined,
+): readonly string[] {
+  const step = `Next: ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
+  return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
+}
+
+/**
+ * Returns how many rows a cell of the comparison spans, or 0 if it belongs to the block above it. Equal cells are
+ * merged, so that ways which change nothing form one block.
+ */
+export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
+  const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
+  if (texts[row] === texts[row - 1]) return 0;
+  const end = texts.findIndex((text, index) => index > row && text !== texts[row]);
+  return (end === -1 ? texts.length : end) - row;
+}

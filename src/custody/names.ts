@@ -1,0 +1,106 @@
+/** The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md, "Names"). */
+
+import { OPERATOR, partyKinds } from './facts.ts';
+
+export const FRONT = 'front';
+export const ENGINE = 'engine';
+export const VOLUME_HOST = 'volume-host';
+/** The process and the files of `lockholm volume host` on a machine. */
+export const volumeHostName = (host: string): string => `${VOLUME_HOST}:${host}`;
+export const volumesName = (host: string): string => `volumes:${host}`;
+/** The data key of an attached volume, which the volume host has in memory. */
+export const VOLUME_KEY = 'volume-key';
+/** The content of a volume or snapshot that has no key. */
+export const UNENCRYPTED = 'unencrypted-content';
+export const OBJECT_BUCKET = 'object-bucket';
+/** The id of the backup that stands for the folder `replaced`, which `lockholm recover` leaves. */
+export const REPLACED_DATA = 'replaced';
+/** PostgreSQL, with its log, replicas and backups. */
+export const DATABASE = 'database';
+export const DATA_FOLDER = 'data-folder';
+/** The tenant's machine and cluster in a question that supposes them. */
+export const OWN_MACHINE = 'your own machine';
+export const OWN_CLUSTER = 'your cluster';
+export const SEAL_FILE = 'seal-file';
+/** The other machine that a slot of the seal gets its key from. */
+export const SEAL_SERVICE = 'seal-service';
+export const SEAL = 'seal';
+/** The name of the seal on another machine that runs HSMs. */
+export const sealAtName = (host: string): string => `seal:${host}`;
+/** The place where the seal of a remote HSM host is stored. */
+export const sealPlaceAt = (host: string): string => `${sealAtName(host)} file`;
+export const domainKeyName = (id: number): string => `domain-key:${id}`;
+/** The keys from which the secrets of all STS sessions are derived. */
+export const SESSION_KEY = 'session-key';
+/** The key of one of the subject's objects, which opens it without any key material. */
+export const OBJECT_KEY = 'object-key';
+/** The command `lockholm`, run as the server's user. */
+export const COMMAND = 'command';
+/** Any access key of the account that is active. */
+export const credentialName = (account: string): string => `credential:${account}`;
+/** In a declared law, stands for the owner of whatever subject is judged, with all its people. */
+export const OWNER = 'owner';
+/** The party of those who can open a slot of the seal that is not a file. */
+export const SLOT_HOLDERS = 'slot-holders';
+/** The parties and groups that a law can be declared for without declaring them first. */
+export const builtInParties: readonly string[] = [OPERATOR, OWNER, ...partyKinds, SLOT_HOLDERS];
+/** The names by which a declaration can refer to an account. They all mean one party. */
+export const accountAliases = (id: string, name?: string): readonly string[] =>
+  name ? [id, `account ${id}`, name] : [id, `account ${id}`];
+/** Used instead of an account id to mean all callers, including anonymous ones. */
+export const ANYBODY = 'anybody';
+/** Used instead of an account id to mean every account of the server. */
+export const ANY_ACCOUNT = '*';
+/** In a tenant's report, stands for each other account that may exist. */
+export const HIDDEN_ACCOUNT = 'another account';
+/** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
+export const XKS_PROVIDER = 'xks-provider';
+/** Why nothing is proven of a provider that has used a key through a proxy. */
+export const KEPT_BY_PROVIDER = 'may have kept data keys that it received through an XKS proxy';
+/** Returns the placeholder party of an outsider. */
+export const outsiderParty = (party: string) =>
+  ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
+export const s3RootName = (account: string): string => `s3-root:${account}`;
+/** Keys that clients send with their requests for objects of a bucket. */
+export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;
+/** The pseudo-key of a bucket's SSE-C objects. */
+export const sseCName = (bucket: string): string => `sse-c:${bucket}`;
+/** The pseudo-key of an account's SSE-S3 objects. */
+export const sseS3Name = (account: string): string => `sse-s3:${account}`;
+export const backupName = (id: string): string => `backup:${id}`;
+export const hsmName = (id: string): string => `hsm:${id}`;
+/** The name of an HSM's store, derived from the name of its process. */
+export const hsmStoreName = (process: string): string => `${process} store`;
+export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
+export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
+export const unlockName = (cluster: string): string => `unlock:${cluster}`;
+/** A machine's recovery key together with a way to open the backups of a cluster. Its images need both. */
+export const recoveryKeyName = (cluster: string, host: string): string =>
+  `recovery-key:${cluster} on ${host}`;
+export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
+/** The files with a cluster's unlock code and administrator's password, and the copies that may outlast them. */
+export const SECRETS_FOLDER = 'secrets-folder';
+export const SECRETS_COPY = 'secrets-copy';
+/** All keys of a cluster outside custom key stores. They share a name because listing them requires a login. */
+export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
+export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;
+export const cryptoUserName = (cluster: string): string => `crypto-user:${cluster}`;
+/** The token of a device, as a place, and its PIN. */
+export const deviceName = (device: string): string => `device:${device}`;
+export const devicePinName = (device: string): string => `device-pin:${device}`;
+export const kmsUserName = (store: string): string => `kmsuser:${store}`;
+export const bucketName = (bucket: string): string => `s3://${bucket}`;
+export const objectName = (bucket: string, key: string): string => `s3://${bucket}/${key}`;
+
+/** Whether staff obtain a secret from the server, so that a share of it is a signature on a request. */
+export const isApprovable = (secret: string): boolean =>
+  secret === COMMAND || secret.startsWith(credentialName(''));
+
+/** The existing parts, by the names that facts use for them. */
+export interface Names {
+  readonly hosts: readonly string[];
+  readonly users: readonly string[];
+  readonly processes: readonly string[];
+  readonly places: readonly string[];
+  readonly secrets: readonly string[];
+}

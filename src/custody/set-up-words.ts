@@ -1,0 +1,60 @@
+/** The words for the set-up of a server, which the console, the command line and the reports share. */
+
+import type { SetUp } from '../base/aws/shapes/lockholm.ts';
+import { type Law, lawAdjective, lawName } from './laws.ts';
+
+const lawWords = (law: Law): string => {
+  const adjective = lawAdjective(law);
+  return adjective === undefined ? `the law of ${lawName(law)}` : `${adjective} law`;
+};
+
+export const lawsWords = (all: readonly string[]): string =>
+  all.map((law) => lawWords(law as Law)).join(' and ') || 'any law (not declared)';
+
+/** Returns the laws of all companies that take part, or none if those of one are not declared. */
+export function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
+  const lists = [
+    ...(RunBy === 'provider' ? [OperatorLaws] : []),
+    ...(Machine === 'rented' ? [HostLaws] : []),
+  ];
+  return lists.some(({ length }) => length === 0) ? [] : [...new Set(lists.flat())];
+}
+
+export const hasProvider = ({ RunBy, Machine }: SetUp): boolean =>
+  RunBy === 'provider' || Machine === 'rented';
+
+/** Whether the operator has declared nothing, so that the provider is only an assumption. */
+export const isUndeclared = ({ RunBy, Machine, OperatorLaws }: SetUp): boolean =>
+  RunBy === 'provider' && Machine === 'undeclared' && OperatorLaws.length === 0;
+
+/** Whether the account's owner runs the server on a machine of its own. */
+export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'you' && Machine === 'own';
+
+/** Describes the set-up, and marks as an assumption what is not declared. */
+export function setUpWords(setUp: SetUp): string {
+  const { RunBy, Machine, Host, YourLaws } = setUp;
+  const under = (who: string, laws: readonly string[]) =>
+    laws.length > 0 ? `${who} under ${lawsWords(laws)}.` : `${who} assumed to be under every country’s law.`;
+  const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
+  const machine = {
+    own: RunBy === 'you' ? ' on your own machine' : ' on its own machine',
+    rented: Host ? ` on a machine of ${Host}` : ' on a rented machine',
+    undeclared: ', on a machine that is assumed to be rented',
+  }[Machine];
+  if (isUndeclared(setUp))
+    return `A provider under every country’s law is assumed to run this server. ${under('You are', YourLaws)}`;
+  const provider = hasProvider(setUp) ? [under('The provider is', providerLaws(setUp))] : [];
+  return [`${runner}${machine}.`, ...provider, under('You are', YourLaws)].join(' ');
+}
+
+/**
+ * Returns what an answer about the provider or a government assumes although the reader may know better, and how to
+ * correct it. Returns undefined if the set-up is declared.
+ */
+export function setUpAssumption(setUp: SetUp): string | undefined {
+  if (isUndeclared(setUp))
+    return 'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.';
+  return setUp.RunBy === 'you' && setUp.Machine === 'undeclared'
+    ? 'This assumes that the machine is rented. If it is yours, say so with lockholm custody declare.'
+    : undefined;
+}

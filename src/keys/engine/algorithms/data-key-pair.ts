@@ -1,0 +1,34 @@
+/** GenerateDataKeyPair: a key pair for the client's own use, whose private key is encrypted under a symmetric key. */
+import { supportedSpec } from '../../../base/aws/key-specs.ts';
+import type { Handlers } from '../lanes/lane.ts';
+import type { OpenToken } from '../opened-tokens.ts';
+import { EngineError } from '../protocol/messages.ts';
+import { families } from './families.ts';
+import { parseKeyPair, publicBytes } from './key-pair.ts';
+import { plaintextFor } from './recipient/envelope.ts';
+import type { SymmetricCipher } from './symmetric/cipher.ts';
+
+const FAMILIES: readonly string[] = ['rsa', 'ecc', 'ml-kem'];
+const NOTHING = Buffer.alloc(0);
+
+/** Returns the handler that generates RSA, ECC and ML-KEM data key pairs. It refuses other specs. */
+export const dataKeyPairUses = (
+  open: OpenToken,
+  cipher: SymmetricCipher,
+): Handlers<'generateDataKeyPair'> => ({
+  async generateDataKeyPair(request, session) {
+    const token = open(request);
+    const context = Buffer.from(request.context);
+    const recipient = request.recipient && Buffer.from(request.recipient);
+    const spec = supportedSpec(request.keyPairSpec);
+    if (spec === undefined || !FAMILIES.includes(spec.family))
+      throw new EngineError('refused', 'there are no data key pairs of this spec');
+    const plaintext = await families[spec.family].generate(spec);
+    const publicKey = publicBytes(parseKeyPair(plaintext).publicKey);
+    const ciphertext = cipher.encrypt(token, plaintext, context);
+    const given = request.withPlaintext ? plaintextFor(recipient, plaintext) : NOTHING;
+    if (!request.withPlaintext) plaintext.fill(0);
+    const counter = session.count(token.binding.materialId);
+    return { publicKey, ciphertext, plaintext: given, counter };
+  },
+});

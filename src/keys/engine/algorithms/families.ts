@@ -1,0 +1,32 @@
+/** Generates and imports key material for each family. Omitting a supported family is a compile error. */
+import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
+import { generateEccKey } from './ecc/generate.ts';
+import { importEccKey } from './ecc/import.ts';
+import { generateHmacKey } from './hmac/generate.ts';
+import { importHmacKey } from './hmac/import.ts';
+import type { SupportedRow } from './key-material.ts';
+import { generateMlDsaKey } from './ml-dsa/generate.ts';
+import { generateMlKemKey } from './ml-kem/generate.ts';
+import { generateRsaKey } from './rsa/generate.ts';
+import { importRsaKey } from './rsa/import.ts';
+import { generateSymmetricKey } from './symmetric/generate.ts';
+import { importSymmetricKey } from './symmetric/import.ts';
+
+interface Family {
+  /** Generates key material, which the caller erases. */
+  generate(spec: SupportedRow): Buffer | Promise<Buffer>;
+  /**
+   * Converts unwrapped bytes to the stored form, or returns undefined if they are not a key of this spec. The caller
+   * erases input and result. Absent if the family does not support import.
+   */
+  import?(material: Buffer, spec: SupportedRow): Buffer | undefined;
+}
+
+export const families: Readonly<Record<SupportedFamily, Family>> = {
+  symmetric: { generate: generateSymmetricKey, import: importSymmetricKey },
+  hmac: { generate: generateHmacKey, import: importHmacKey },
+  rsa: { generate: generateRsaKey, import: importRsaKey },
+  ecc: { generate: generateEccKey, import: importEccKey },
+  'ml-dsa': { generate: generateMlDsaKey },
+  'ml-kem': { generate: generateMlKemKey },
+};

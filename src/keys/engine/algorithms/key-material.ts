@@ -1,0 +1,45 @@
+/** Checks the bindings of key material against the table of key specs. */
+
+import { keyKind, supportedSpec } from '../../../base/aws/key-specs.ts';
+import { parseAccountId, parseKeyId, parseRegion } from '../../../base/ids.ts';
+import type { Binding } from '../protocol/binding.ts';
+import { EngineError } from '../protocol/messages.ts';
+
+export type SupportedRow = NonNullable<ReturnType<typeof supportedSpec>>;
+
+const MULTI_REGION = 'mrk-';
+/** Keys of other origins keep their material outside the engine. */
+const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
+
+/**
+ * Returns the key spec for material that is about to be generated or imported. Throws `refused` if the binding is
+ * invalid, already has a material id, or does not allow this origin.
+ */
+export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedRow {
+  const spec = keySpecOf(binding);
+  if (binding.materialId !== '') throw new EngineError('refused', 'new material has no id yet');
+  // A key in an external key store has generated material too, for its inner encryption.
+  const source = binding.origin === 'EXTERNAL_KEY_STORE' ? 'AWS_KMS' : binding.origin;
+  if (source !== origin || !spec.origins.some((each) => each === binding.origin))
+    throw new EngineError('refused', 'the origin does not allow this operation');
+  return spec;
+}
+
+/** Returns the key spec of a binding. Throws `refused` unless it is a valid binding of key material. */
+export function keySpecOf(binding: Binding): SupportedRow {
+  const spec = supportedSpec(binding.keySpec);
+  const allowed =
+    binding.kind === 'key-material' &&
+    keyKind(binding.keySpec, binding.usage) !== undefined &&
+    ORIGINS.includes(binding.origin) &&
+    parseAccountId(binding.account) !== undefined &&
+    parseKeyId(binding.keyId) !== undefined &&
+    isRegionAllowed(binding);
+  if (!allowed || spec === undefined) throw new EngineError('refused', 'the binding allows no such use');
+  return spec;
+}
+
+/** Returns whether the Region fits the key id: `*` for a multi-Region key, a specific Region for any other. */
+export function isRegionAllowed({ keyId, region }: Pick<Binding, 'keyId' | 'region'>): boolean {
+  return keyId.startsWith(MULTI_REGION) ? region === '*' : parseRegion(region) !== undefined;
+}

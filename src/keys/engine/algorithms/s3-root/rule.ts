@@ -1,0 +1,19 @@
+/** Checks the binding of an account's S3 root: it has a root id, no Region, and empty key material fields. */
+import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
+import type { Binding } from '../../protocol/binding.ts';
+import { EngineError } from '../../protocol/messages.ts';
+
+/** Bytes. */
+export const S3_ROOT_SIZE = 32;
+
+/** Throws `refused` unless the binding describes an S3 root. */
+export function requireS3Root(binding: Binding): void {
+  const { kind, account, region, keyId, materialId, keySpec, usage, origin } = binding;
+  const allowed =
+    kind === 's3-root' &&
+    parseAccountId(account) !== undefined &&
+    region === '*' &&
+    parseKeyId(keyId) !== undefined &&
+    materialId + keySpec + usage + origin === '';
+  if (!allowed) throw new EngineError('refused', 'the binding does not describe an S3 root');
+}

@@ -1,0 +1,61 @@
+/** SYMMETRIC_DEFAULT on opened tokens: checks that a token allows this use and that a ciphertext names its key. */
+
+import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
+import type { RandomPool } from '../../../../base/crypto/random-pool.ts';
+import type { OpenedToken } from '../../opened-tokens.ts';
+import { encodeHeader, HEADER_SIZE, XKS_CONTEXT } from '../../protocol/ciphertext.ts';
+import { EngineError } from '../../protocol/messages.ts';
+import { keySpecOf } from '../key-material.ts';
+import { MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE, openMessage, sealMessage } from './message.ts';
+
+/** KMS API reference, Encrypt: 1 to 4,096 bytes. */
+const MAX_PLAINTEXT = 4096;
+/** An XKS proxy gets the inner ciphertext of AWS KMS, which is longer. */
+const MAX_XKS_PLAINTEXT = 4300;
+const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
+
+/** Encrypts and decrypts under symmetric key material. Throws `refused` for any other token. */
+export class SymmetricCipher {
+  readonly #random: RandomPool;
+  /** Caches the ciphertext header of each token that passed the checks. The nonce is filled in per message. */
+  readonly #headers = new WeakMap<OpenedToken, Buffer>();
+
+  constructor(random: RandomPool) {
+    this.#random = random;
+  }
+
+  encrypt(token: OpenedToken, plaintext: Uint8Array, context: Uint8Array): Buffer {
+    const header = this.#header(token);
+    const max = context[0] === XKS_CONTEXT[0] ? MAX_XKS_PLAINTEXT : MAX_PLAINTEXT;
+    if (plaintext.length < 1 || plaintext.length > max)
+      throw new EngineError('refused', `a plaintext has 1 to ${max.toLocaleString('en')} bytes`);
+    this.#random.copy(header, MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE);
+    return sealMessage(token.secret, header, plaintext, context);
+  }
+
+  /** Returns the plaintext, which the caller erases. Throws `invalid-ciphertext`, whatever the cause. */
+  decrypt(token: OpenedToken, ciphertext: Uint8Array, context: Uint8Array): Buffer {
+    const header = this.#header(token);
+    const blob = Buffer.from(ciphertext.buffer, ciphertext.byteOffset, ciphertext.byteLength);
+    // Compare the header up to the nonce, which covers scheme, key and material.
+    const isOfThisKey =
+      blob.length > HEADER_SIZE + GCM_TAG_SIZE &&
+      blob.compare(header, 0, MESSAGE_NONCE_AT, 0, MESSAGE_NONCE_AT) === 0;
+    const plaintext = isOfThisKey ? openMessage(token.secret, blob, context) : undefined;
+    if (plaintext === undefined)
+      throw new EngineError('invalid-ciphertext', 'the ciphertext does not decrypt');
+    return plaintext;
+  }
+
+  #header(token: OpenedToken): Buffer {
+    const known = this.#headers.get(token);
+    if (known !== undefined) return known;
+    const spec = keySpecOf(token.binding);
+    if (spec.family !== 'symmetric' || token.secret.symmetricKeySize !== spec.size / 8) {
+      throw new EngineError('refused', 'the key material does not support this operation');
+    }
+    const header = encodeHeader(token.binding, NO_NONCE);
+    this.#headers.set(token, header);
+    return header;
+  }
+}

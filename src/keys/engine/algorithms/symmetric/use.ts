@@ -1,0 +1,50 @@
+/** The uses of symmetric encryption keys. */
+import { RandomPool } from '../../../../base/crypto/random-pool.ts';
+import type { Handlers } from '../../lanes/lane.ts';
+import type { OpenToken } from '../../opened-tokens.ts';
+import { generateRandom } from '../../random.ts';
+import { plaintextFor } from '../recipient/envelope.ts';
+import { SymmetricCipher } from './cipher.ts';
+
+const NOTHING = Buffer.alloc(0);
+
+/** Returns the handlers for SYMMETRIC_DEFAULT keys. Every use except a dry run is counted in the session. */
+export function symmetricUses(
+  open: OpenToken,
+): Handlers<'encrypt' | 'decrypt' | 'reEncrypt' | 'generateDataKey'> {
+  const cipher = new SymmetricCipher(new RandomPool());
+  return {
+    encrypt(request, session) {
+      const key = open(request);
+      const ciphertext = cipher.encrypt(key, request.plaintext, request.context);
+      return { ciphertext, counter: session.count(key.binding.materialId) };
+    },
+    decrypt(request, session) {
+      const key = open(request);
+      const plaintext = cipher.decrypt(key, request.ciphertext, request.context);
+      if (!request.check) {
+        const given = plaintextFor(request.recipient, plaintext);
+        return { plaintext: given, counter: request.uncounted ? 0 : session.count(key.binding.materialId) };
+      }
+      plaintext.fill(0);
+      return { plaintext: NOTHING, counter: 0 };
+    },
+    reEncrypt(request, session) {
+      const source = open({ token: request.sourceToken, binding: request.sourceBinding });
+      const destination = open({ token: request.destinationToken, binding: request.destinationBinding });
+      const plaintext = cipher.decrypt(source, request.ciphertext, request.sourceContext);
+      const ciphertext = cipher.encrypt(destination, plaintext, request.destinationContext);
+      plaintext.fill(0);
+      const sourceCounter = session.count(source.binding.materialId);
+      return { ciphertext, sourceCounter, destinationCounter: session.count(destination.binding.materialId) };
+    },
+    generateDataKey(request, session) {
+      const key = open(request);
+      const plaintext = generateRandom(request.length);
+      const ciphertext = cipher.encrypt(key, plaintext, request.context);
+      const given = request.withPlaintext ? plaintextFor(request.recipient, plaintext) : NOTHING;
+      if (!request.withPlaintext) plaintext.fill(0);
+      return { plaintext: given, ciphertext, counter: session.count(key.binding.materialId) };
+    },
+  };
+}

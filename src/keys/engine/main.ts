@@ -1,0 +1,88 @@
+/**
+ * An engine: `main.ts <fast|slow> [descriptor of the root keys]`, started by the supervisor in the sandbox of
+ * base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system access.
+ */
+import { closeSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { exitWithParent } from '../../base/wire/parent.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import { readRootKeys } from '../seal/file/root-keys.ts';
+import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
+import { Domain } from './domain.ts';
+import { helloHandler, routesOf, serveFront } from './front-connection.ts';
+import { fastLane } from './lanes/fast.ts';
+import { slowLane } from './lanes/slow.ts';
+import { OpenedTokens } from './opened-tokens.ts';
+import { PeerConnection } from './peer-connection.ts';
+import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from './protocol/ipc.ts';
+
+/** A parsed key pair takes about ten times the memory of a symmetric key. */
+const KEY_PAIRS_KEPT = 5000;
+
+const log = createLog('engine');
+const [, , laneName, sealDescriptor] = process.argv;
+const lane = lanes.find((name) => name === laneName);
+if (lane === undefined) throw new Error('an engine is started as `fast` or `slow`');
+exitWithParent();
+for (const permission of ['fs.read', 'fs.write'] as const) process.permission.drop(permission);
+startLane(lane, sealDescriptor);
+
+function startLane(name: Lane, seal: string | undefined): void {
+  const opened = new OpenedTokens(name === 'slow' ? KEY_PAIRS_KEPT : undefined);
+  const domain = new Domain((state) => opened.keepOnly(state));
+  let peer: PeerConnection | undefined;
+
+  // If the peer was replaced meanwhile, push again: the new peer has received only the previous state.
+  const push = async (blob: Buffer): Promise<void> => {
+    for (let asked: PeerConnection | undefined; asked !== peer; ) {
+      asked = peer;
+      await asked?.push(blob);
+    }
+  };
+  const handlers = name === 'fast' ? fastLane(domain, opened) : slowLane(domain, push, opened);
+  if (name === 'slow') rsaKeyPairPool.prepare();
+  const routes = routesOf({ hello: helloHandler(name, domain), ...handlers });
+  const connectPeer = (socket: Socket): void => {
+    const replaced = peer;
+    peer = undefined;
+    replaced?.close();
+    const events = {
+      rootHeld: () => sendToSupervisor({ type: 'root-held' }),
+      lost() {
+        if (peer !== connection) return;
+        peer = undefined;
+        sendToSupervisor({ type: 'peer-lost' });
+      },
+    };
+    const connection: PeerConnection = new PeerConnection(socket, domain, events, log);
+    peer = connection;
+  };
+
+  if (seal !== undefined) unseal(domain, Number(seal));
+  process.on('message', ({ type }: ToEngine, socket: unknown) => {
+    if (type === 'ping') sendToSupervisor({ type: 'pong' });
+    // The socket is missing if the other end was closed before it could be handed over.
+    if (socket === undefined) return;
+    if (type === 'peer') connectPeer(socket as Socket);
+    else serveFront(socket as Socket, routes, log);
+  });
+  sendToSupervisor({ type: 'ready' });
+}
+
+function unseal(domain: Domain, fd: number): void {
+  try {
+    const { root, former } = readRootKeys(fd);
+    domain.setRootKey(root);
+    if (former !== undefined) domain.setFormerRootKey(former);
+    closeSync(fd);
+  } catch (error) {
+    log('seal-refused', { reason: (error as Error).message });
+    process.exit(FATAL_EXIT);
+  }
+  sendToSupervisor({ type: 'root-held' });
+}
+
+function sendToSupervisor(message: FromEngine): void {
+  // Errors are ignored: sending fails if the supervisor has exited, and exitWithParent then ends this process.
+  process.send?.(message, undefined, undefined, () => undefined);
+}

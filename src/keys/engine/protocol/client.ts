@@ -1,0 +1,169 @@
+/**
+ * The front's client of the two engines. Calls wait while an engine restarts and are resent on the new socket pair.
+ * Calls without a reply by their deadline fail as `unavailable`.
+ */
+import type { Socket } from 'node:net';
+import { supportedSpec } from '../../../base/aws/key-specs.ts';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import { fieldOf } from './binding.ts';
+import { ClientLane, type Hello, type LaneHooks } from './client-lane.ts';
+import type { Lane } from './ipc.ts';
+import {
+  type Engine,
+  EngineError,
+  type MessageName,
+  messages,
+  type ReplyOf,
+  type RequestOf,
+} from './messages.ts';
+import { type EndedSession, SessionCounters } from './session-counters.ts';
+
+export interface EngineClientOptions {
+  /** Asks the supervisor for a new socket pair, to be passed to `attach`. */
+  onPairLost(lane: Lane): void;
+  /**
+   * Called when an engine answers on a new socket pair. If the slow lane is sealed, both engines were down and it needs
+   * `loadDomain` with the stored state. It is safe to send that every time.
+   */
+  onOpen?(lane: Lane, hello: Hello): void;
+  /** Called when an engine session ends, before the lane's next session begins. */
+  onSessionEnd?(ended: EndedSession): void;
+  /** Milliseconds that a call may take, restarts of engines included. Default 10,000. */
+  readonly deadlineMs?: number;
+  /** Calls that may wait in a lane. Default 20,000. */
+  readonly maxPending?: number;
+  /** Bytes of calls that may wait in a lane. Default 64 MiB. */
+  readonly maxPendingBytes?: number;
+}
+
+const DEADLINE_MS = 10_000;
+const MAX_PENDING = 20_000;
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
+
+/** The limit of concurrent RSA key generations, each of which can occupy a processor for seconds. */
+const GENERATED_AT_ONCE = 2;
+/**
+ * RSA key generation gets this many times the deadline. The engine cannot abandon it, so after an early timeout each
+ * retry would wait behind it. With the time in the queue, the default stays below the 60 s that SDKs wait.
+ */
+const GENERATION_DEADLINES = 4;
+const SLOW_AT_ONCE = 16;
+
+interface Bound {
+  readonly binding: Uint8Array;
+  readonly keyPairSpec?: string;
+}
+
+/** Routes each call to its lane, and tracks the use counters of each engine session. */
+export class EngineClient implements Engine {
+  readonly #options: EngineClientOptions;
+  readonly #lanes: Readonly<Record<Lane, ClientLane>>;
+  /** Slow calls are shared fairly between the accounts that they are made for. */
+  readonly #generating = new FairQueue(GENERATED_AT_ONCE);
+  readonly #slow = new FairQueue(SLOW_AT_ONCE);
+  /** The session of the last pair with each lane, kept after the pair is closed. Empty at first. */
+  readonly #sessions: Record<Lane, string> = { fast: '', slow: '' };
+  readonly #counters = new Map<Lane, SessionCounters>();
+  #domainKnown = false;
+
+  constructor(options: EngineClientOptions) {
+    this.#options = options;
+    const limits = {
+      deadlineMs: options.deadlineMs ?? DEADLINE_MS,
+      maxPending: options.maxPending ?? MAX_PENDING,
+      maxPendingBytes: options.maxPendingBytes ?? MAX_PENDING_BYTES,
+    };
+    this.#lanes = {
+      fast: new ClientLane(this.#hooks('fast'), limits),
+      slow: new ClientLane(this.#hooks('slow'), limits),
+    };
+  }
+
+  sessionOf(name: MessageName): string {
+    return this.#sessions[messages[name].lane === 'slow' ? 'slow' : 'fast'];
+  }
+
+  /** Returns how many calls wait for the engine or run in it. */
+  pendingCalls(lane: Lane): number {
+    const queued = lane === 'slow' ? this.#slow.waiting + this.#generating.waiting : 0;
+    return queued + this.#lanes[lane].pendingCalls;
+  }
+
+  attach(lane: Lane, socket: Socket): void {
+    this.#lanes[lane].attach(socket);
+  }
+
+  call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
+    if (name === 'hello')
+      return Promise.reject(new EngineError('refused', 'the client sends hello automatically'));
+    return this.#route(name, request) as Promise<ReplyOf<N>>;
+  }
+
+  async #callBoth(name: MessageName, request: unknown): Promise<unknown> {
+    const { fast, slow } = this.#lanes;
+    const [reply] = await Promise.all([fast.call(name, request), slow.call(name, request)]);
+    return reply;
+  }
+
+  #route(name: MessageName, request: object): Promise<unknown> {
+    const { lane } = messages[name];
+    if (lane === 'both') return this.#callBoth(name, request);
+    if (lane === 'slow' && 'binding' in request) return this.#callInTurn(name, request as Bound);
+    return this.#lanes[lane].call(name, request);
+  }
+
+  #callInTurn(name: MessageName, request: Bound): Promise<unknown> {
+    const { deadlineMs = DEADLINE_MS } = this.#options;
+    const due = performance.now() + deadlineMs;
+    const isGeneration = generatesRsaKey(name, request);
+    const timeoutMs = isGeneration ? GENERATION_DEADLINES * deadlineMs : deadlineMs;
+    const queue = isGeneration ? this.#generating : this.#slow;
+    return queue.run(fieldOf(request.binding, 'account'), () => {
+      if (performance.now() <= due) return this.#lanes.slow.call(name, request, timeoutMs);
+      return Promise.reject(new EngineError('unavailable', 'too many slow calls wait for the engine'));
+    });
+  }
+
+  /** Ends both sessions and rejects all pending calls. */
+  close(): void {
+    this.#lanes.fast.close();
+    this.#lanes.slow.close();
+  }
+
+  #hooks(lane: Lane): LaneHooks {
+    return {
+      replied: (name, request, reply) => {
+        this.#counters.get(lane)?.record(request as never, reply as never);
+        if (name === 'loadDomain') this.#domainLoaded();
+      },
+      opened: (hello) => {
+        this.#sessions[lane] = hello.session;
+        this.#counters.set(lane, new SessionCounters(hello.session));
+        if (!hello.sealed) this.#domainLoaded();
+        this.#options.onOpen?.(lane, hello);
+      },
+      ended: () => {
+        const ended = this.#counters.get(lane);
+        this.#counters.delete(lane);
+        if (ended !== undefined) this.#options.onSessionEnd?.(ended.end());
+      },
+      lost: () => this.#options.onPairLost(lane),
+      waitsForDomain: () => this.#domainKnown,
+    };
+  }
+
+  /** Once a state exists, a sealed engine soon gets it from its peer or the front, so calls wait instead of failing. */
+  #domainLoaded(): void {
+    this.#domainKnown = true;
+    this.#lanes.fast.recheck();
+    this.#lanes.slow.recheck();
+  }
+}
+
+/** Returns whether the call generates an RSA key, which takes seconds. All other calls take milliseconds. */
+function generatesRsaKey(name: MessageName, request: Bound): boolean {
+  if (name === 'createMaterial') return isRsa(fieldOf(request.binding, 'keySpec'));
+  return name === 'createImportKey' || (request.keyPairSpec !== undefined && isRsa(request.keyPairSpec));
+}
+
+const isRsa = (spec: string): boolean => supportedSpec(spec)?.family === 'rsa';

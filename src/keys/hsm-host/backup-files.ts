@@ -1,0 +1,114 @@
+/** The files of HSM backups. The HSM encrypted them (docs/internals/formats/hsm-store.md, "Backup"). */
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { syncFolder } from '../../base/files/durable-file.ts';
+import type { HostLink } from '../hsm/client/host-link.ts';
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { modes } from '../hsm/protocol/values.ts';
+import { hsmBackupsPath } from './files.ts';
+import { writeHsmFile } from './rollback-marks.ts';
+
+export const PART = 256 * 1024;
+
+export interface MadeBackup {
+  readonly blob: Buffer;
+  readonly size: number;
+  readonly sha256: Buffer;
+  readonly keys: number;
+  /** Whether the host secret opens the backup. */
+  readonly hostOpens: boolean;
+}
+
+/** Copies backups between HSMs and files. An HSM buffers only one backup, so requests to it are serialized. */
+export class BackupFiles {
+  readonly #folder: string;
+  readonly #making = new WeakMap<HostLink, Promise<unknown>>();
+
+  constructor(data: string) {
+    this.#folder = hsmBackupsPath(data);
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+  }
+
+  /** Resolves when the backup is durable. Rejects with HsmError `full`. */
+  async make(link: HostLink, backupId: string): Promise<MadeBackup> {
+    const made = await this.fetch(link);
+    await this.write(backupId, made.blob);
+    return made;
+  }
+
+  /** Has the HSM make a backup, and returns it without storing it. */
+  fetch(link: HostLink): Promise<MadeBackup> {
+    const made = (this.#making.get(link) ?? Promise.resolve()).then(() => this.#fetch(link));
+    this.#making.set(
+      link,
+      made.catch(() => undefined),
+    );
+    return made;
+  }
+
+  async #fetch(link: HostLink): Promise<MadeBackup> {
+    const before = await hostCanOpen(link);
+    const { size, sha256, keys } = await link.call('backup', {});
+    // The mode may have changed while the backup was made.
+    const hostOpens = (await hostCanOpen(link)) || before;
+    const expected = Buffer.from(sha256);
+    const parts: Buffer[] = [];
+    for (let offset = 0; offset < size; ) {
+      const { part } = await link.call('readBackup', { offset, length: Math.min(PART, size - offset) });
+      if (part.length === 0) break;
+      parts.push(Buffer.from(part));
+      offset += part.length;
+    }
+    const blob = Buffer.concat(parts);
+    if (!createHash('sha256').update(blob).digest().equals(expected))
+      throw new HsmError('internal', 'the backup does not match the hash that the HSM reported');
+    return { blob, size, sha256: expected, keys, hostOpens };
+  }
+
+  /** Resolves when the file is durable. Rejects with HsmError `full`. */
+  write(backupId: string, blob: Uint8Array): Promise<void> {
+    return writeHsmFile(this.#path(backupId), blob);
+  }
+
+  /** Restores the backup into an HSM in state `restoring`. */
+  async restore(link: HostLink, backupId: string, clusterCertificate: string): Promise<void> {
+    const blob = await this.#read(backupId);
+    for (let offset = 0; offset < blob.length; offset += PART)
+      await link.call('writeBackup', { part: blob.subarray(offset, offset + PART) });
+    await link.call('restore', { clusterCertificate });
+  }
+
+  async copy(sourceId: string, backupId: string): Promise<void> {
+    await this.write(backupId, await this.#read(sourceId));
+  }
+
+  has(backupId: string): boolean {
+    return existsSync(this.#path(backupId));
+  }
+
+  async remove(backupId: string): Promise<void> {
+    rmSync(this.#path(backupId), { force: true });
+    await syncFolder(this.#folder);
+  }
+
+  async #read(backupId: string): Promise<Buffer> {
+    try {
+      return await readFile(this.#path(backupId));
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      throw new HsmError('not-found', `the file of backup ${backupId} cannot be read (${code})`);
+    }
+  }
+
+  #path(backupId: string): string {
+    return join(this.#folder, backupId);
+  }
+}
+
+/** Whether the host secret opens what the HSM stores now. */
+async function hostCanOpen(link: HostLink): Promise<boolean> {
+  const { activated, mode } = await link.call('describe', {});
+  return !activated || modes[mode] !== 'attended';
+}

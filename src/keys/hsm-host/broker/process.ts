@@ -1,0 +1,74 @@
+/** Runs a broker (main.ts) while it is needed. */
+import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { defaultBackoff } from '../../../base/processes/backoff.ts';
+import { Child } from '../../../base/processes/child.ts';
+import { killHung, type LivenessTimes } from '../../../base/processes/liveness.ts';
+import { makePair } from '../../../base/processes/socket-pair.ts';
+import { programFile } from '../../../base/program-file.ts';
+import type { Log } from '../../../base/wire/process-log.ts';
+import type { TokenSettings } from '../../pkcs11/token.ts';
+
+/** `connect` carries a socket. The answer to `ping` is the broker's only message. */
+export type ToBroker =
+  | { readonly type: 'connect'; readonly settings: TokenSettings }
+  | { readonly type: 'ping' };
+
+const FLAGS = ['--disable-sigusr1', '--disable-warning=ExperimentalWarning'];
+/** A module that blocks for 8 s, or spins for 30 s, counts as hung. */
+const LIVENESS: LivenessTimes = { everyMs: 2_000, silentTurns: 4, busyTurns: 15 };
+
+/** The first `connect` after the broker has ended starts another. A broker that hangs is killed. */
+export class BrokerProcess {
+  readonly #name: string;
+  readonly #log: Log;
+  #child: Child | undefined;
+
+  constructor(name: string, log: Log) {
+    this.#name = `broker of ${name}`;
+    this.#log = log;
+  }
+
+  /** Resolves with a paused socket to the broker. A broker that is running keeps its settings. */
+  async connect(settings: TokenSettings): Promise<Socket> {
+    const [given, kept] = await makePair();
+    this.#child ??= this.#start(settings);
+    this.#child.send({ type: 'connect', settings } satisfies ToBroker, given);
+    return kept;
+  }
+
+  /** Ends the broker at once, even if its module hangs. */
+  kill(): void {
+    this.#child?.kill();
+  }
+
+  #start({ environment = {} }: TokenSettings): Child {
+    const child = new Child(
+      {
+        name: this.#name,
+        // Node's sandbox does not apply to native code, so none is pretended.
+        spawn: () =>
+          spawn(process.execPath, [...FLAGS, programFile('keys/hsm-host/broker/main')], {
+            cwd: '/',
+            env: environment,
+            stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+          }),
+        failed: () => undefined,
+        message: () => liveness.answered(),
+        ended: (code) => {
+          liveness.stop();
+          this.#child = undefined;
+          if (code !== 0) this.#log('broker-ended', { child: this.#name, end: code ?? 'signal' });
+          return false;
+        },
+      },
+      defaultBackoff,
+      this.#log,
+    );
+    const ask = (): void => child.send({ type: 'ping' } satisfies ToBroker);
+    const liveness = killHung(this.#name, child, { log: this.#log, ask }, LIVENESS);
+    child.start();
+    liveness.watch();
+    return child;
+  }
+}

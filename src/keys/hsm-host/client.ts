@@ -1,0 +1,250 @@
+/** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import type { FieldType } from '../../base/wire/codec.ts';
+import { routesOf } from '../../base/wire/link.ts';
+import type { Term } from '../../server/platform/database/leader.ts';
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { HsmLink } from '../hsm/protocol/link.ts';
+import { type BackupTargetKind, backupTargets } from './backup-target.ts';
+import type { Commits } from './last-commit.ts';
+import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
+import { HSM_HOST, protocolName } from './preshared-key.ts';
+
+type ToHost = typeof toHost;
+export type HostMessageName = keyof ToHost;
+export type HostRequest<N extends HostMessageName> = FieldType<ToHost[N]['request']>;
+export type HostReply<N extends HostMessageName> = FieldType<ToHost[N]['reply']>;
+
+export interface HostClientOptions {
+  /** Requests a connection with the host, which is then passed to `attach`, now or later. */
+  readonly requestPair: (serverIdentity: string, commits?: Commits) => void;
+  /** The name or address of the host's machine; undefined if it is the server's own machine. */
+  readonly machine?: string;
+  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  readonly zones?: readonly string[] | undefined;
+  /** The only account that may use it. */
+  readonly account?: string | undefined;
+  /** Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports after `port`. */
+  readonly added?: { readonly id: string; readonly port: number };
+  /** See `RemoteHost.route`. */
+  readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
+}
+
+/** `account` is set if the host serves no other. */
+export interface HostEvents {
+  /** The host is connected. It runs no HSM until it is asked to. */
+  attached(account?: string): void;
+  lost(account?: string): void;
+  status(status: HsmStatus): void;
+}
+
+/** A backup may be large, and the disk may be busy. */
+const DEADLINE_MS = 120_000;
+/** Another machine may lose power or hang without closing the connection, so it is pinged. */
+const PING_MS = 5_000;
+const PING_DEADLINE_MS = 15_000;
+const NO_TARGET = { kind: 'none', recipient: '' } as const;
+const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
+
+/** Calls the host and caches its status reports. Once opened, it connects on demand, and reconnects after a loss. */
+export class HostClient {
+  readonly options: HostClientOptions;
+  /** Why the host is not connected, for the tenant; undefined if that is not known. */
+  problem: string | undefined;
+  /** Whether the other machine was reached at an address of this machine. */
+  isAtOwnAddress = false;
+  /** Where the connected host sends images. `recipient` is the public half of its recovery key, or empty. */
+  backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
+  /** The ids of machines that were given up. Such a host gets no request but the question for its id. */
+  givenUp: ReadonlySet<string> = new Set();
+  readonly #statuses = new Map<string, HsmStatus>();
+  /** A host on another machine is not trusted, so its reports about HSMs that were not placed there are ignored. */
+  readonly #followed = new Set<string>();
+  #machineId: string | undefined;
+  #identity: string | undefined;
+  #commits: Commits | undefined;
+  #events: HostEvents | undefined;
+  #link: HsmLink<ToHost> | undefined;
+  #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
+  #isRequested = false;
+  #closed = false;
+  #areClientsPaused = false;
+
+  constructor(options: HostClientOptions) {
+    this.options = options;
+  }
+
+  get machine(): string | undefined {
+    return this.options.machine;
+  }
+
+  /** The id of the host's machine; undefined if it is the server's own, or not connected. */
+  get machineId(): string | undefined {
+    return this.#machineId;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
+  /** Sets the receiver of events. */
+  subscribe(events: HostEvents): void {
+    this.#events = events;
+  }
+
+  /** Allows connections. Another machine is connected at once, because creating an HSM requires its id. */
+  open(serverIdentity: string, commits?: Commits): void {
+    this.#commits = commits;
+    this.#identity = serverIdentity;
+    if (this.machine !== undefined) this.#requestPair();
+  }
+
+  /** Uses this connection. It replaces an older one. */
+  attach(socket: Socket): void {
+    if (this.#closed) {
+      socket.destroy();
+      return;
+    }
+    this.#isRequested = false;
+    this.problem = undefined;
+    const replaced = this.#link;
+    this.#forgetLink();
+    replaced?.close();
+    const routes = routesOf(toFront, {
+      status: (status) => {
+        this.#received({ ...status, identity: Buffer.from(status.identity) });
+        return {};
+      },
+    });
+    const link: HsmLink<ToHost> = new HsmLink(socket, toHost, {
+      routes,
+      deadlineMs: DEADLINE_MS,
+      pauseWhenBlocked: this.machine !== undefined,
+      closed: () => this.#lost(link),
+    });
+    this.#link = link;
+    const hasImages = (socket as TLSSocket).alpnProtocol === protocolName(HSM_HOST);
+    if (this.machine !== undefined) return void this.#identify(link, hasImages);
+    // The host may have outlasted a front with another state. This precedes every `run`.
+    this.pauseClients(this.#areClientsPaused).catch(() => undefined);
+    this.#events?.attached();
+  }
+
+  /** See the message of this name. It also applies to every later connection, and starts no host. */
+  async pauseClients(isPaused: boolean): Promise<void> {
+    this.#areClientsPaused = isPaused;
+    await this.#link?.call('pauseClients', { isPaused });
+  }
+
+  /** Rejects with HsmError: `unavailable` while the host is not connected. A connection is then requested. */
+  async call<N extends HostMessageName>(name: N, request: HostRequest<N>): Promise<HostReply<N>> {
+    if (this.#link === undefined) {
+      this.#requestPair();
+      throw new HsmError('unavailable', 'the host of the HSMs is being started');
+    }
+    // The custody reports of all accounts wait for what is read from a tenant's machine.
+    const deadlineMs = this.options.added && !leaderMessages.includes(name) ? PING_DEADLINE_MS : DEADLINE_MS;
+    return (await this.#link.call(name, request, deadlineMs)) as HostReply<N>;
+  }
+
+  /**
+   * Sends one of `leaderMessages`. The host obeys the latest claim, and the term is confirmed after the claim. So the
+   * claim of a later leader comes later, and the host then refuses this request, however long it was delayed.
+   */
+  async callAsLeader<N extends HostMessageName>(
+    term: Term,
+    name: N,
+    request: HostRequest<N>,
+  ): Promise<HostReply<N>> {
+    const claim = this.claim(term);
+    try {
+      await claim;
+      await term.confirm();
+      if (this.#claim?.made !== claim) throw new HsmError('unavailable', 'the claim on the host was lost');
+      return await this.call(name, request);
+    } catch (error) {
+      if (!(error instanceof HsmError && error.code === 'not-allowed')) throw error;
+      if (this.#claim?.made === claim) this.#claim = undefined;
+      throw new HsmError('unavailable', error.message);
+    }
+  }
+
+  /** Makes the host refuse the changes of all other nodes. It is sent once for each term and connection. */
+  claim(term: Term): Promise<unknown> {
+    if (this.#claim?.term === term) return this.#claim.made;
+    const made = this.call('claim', {});
+    this.#claim = { term, made };
+    made.catch(() => {
+      if (this.#claim?.made === made) this.#claim = undefined;
+    });
+    return made;
+  }
+
+  /** Accepts the host's reports about an HSM from now on, and requests one if there is none yet. */
+  follow(hsmId: string): void {
+    this.#followed.add(hsmId);
+    if (!this.#statuses.has(hsmId)) this.#link?.call('report', { hsmId }).catch(() => undefined);
+  }
+
+  /** The last status since the host was connected; undefined if there is none. */
+  status(hsmId: string): HsmStatus | undefined {
+    return this.#statuses.get(hsmId);
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#link?.close();
+  }
+
+  /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
+  async #identify(link: HsmLink<ToHost>, hasImages: boolean): Promise<void> {
+    if (hasImages && this.#machineId === undefined) await this.#askForTarget(link);
+    const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
+    if (this.#link !== link) return;
+    if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
+    setTimeout(() => void this.#identify(link, hasImages), PING_MS).unref();
+    const id = this.options.added?.id ?? reply.machine;
+    const isRefused = this.givenUp.has(id);
+    if (isRefused)
+      this.problem = `The HSM machine ${this.machine} was given up, so it is refused. Start it with a new data folder.`;
+    if (isRefused && this.#machineId !== undefined) link.close();
+    if (isRefused || this.#machineId !== undefined) return;
+    this.#machineId = id;
+    this.#events?.attached();
+  }
+
+  /** Without an answer the link is closed, because new keys would otherwise not wait for their backup. */
+  async #askForTarget(link: HsmLink<ToHost>): Promise<void> {
+    const reply = await link.call('backupTarget', {}, PING_DEADLINE_MS).catch(() => link.close());
+    if (reply && this.#link === link)
+      this.backupTarget = { kind: backupTargets[reply.kind] ?? 'none', recipient: reply.recipient };
+  }
+
+  #received(status: HsmStatus): void {
+    if (!this.#followed.has(status.hsmId)) return;
+    this.#statuses.set(status.hsmId, status);
+    this.#events?.status(status);
+  }
+
+  #lost(link: HsmLink<ToHost>): void {
+    if (this.#link !== link) return;
+    this.#forgetLink();
+    this.#requestPair();
+    if (!this.#closed) this.#events?.lost(this.options.account);
+  }
+
+  #forgetLink(): void {
+    this.#link = undefined;
+    this.#machineId = undefined;
+    this.backupTarget = NO_TARGET;
+    this.#claim = undefined;
+    this.#statuses.clear();
+  }
+
+  #requestPair(): void {
+    if (this.#isRequested || this.#closed || this.#identity === undefined) return;
+    this.#isRequested = true;
+    this.options.requestPair(this.#identity, this.#commits);
+  }
+}

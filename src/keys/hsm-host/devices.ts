@@ -1,0 +1,64 @@
+/** The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in (docs/operate/devices.md). */
+import { readFileSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import { parse } from 'yaml';
+import { parseAccountId } from '../../base/ids.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { DEVICE_NAME } from '../hsm/protocol/values.ts';
+import type { TokenSettings } from '../pkcs11/token.ts';
+
+export interface Device extends TokenSettings {
+  readonly name: string;
+  /** The only account whose clusters may use it. */
+  readonly account: string;
+}
+
+const KEYS = ['module', 'token', 'account', 'parameters', 'environment', 'generates-iv'];
+
+const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Reads and checks the file. It loads no module. Throws an Error that says what is wrong. */
+export function readDevices(path: string): readonly Device[] {
+  // Every value is read as a string, so that an account id keeps its leading zeros.
+  const all: unknown = parse(readFileSync(path, 'utf8'), { schema: 'failsafe', prettyErrors: false });
+  if (!isMap(all)) throw new Error('the file must map the name of each device to its settings');
+  const devices = Object.entries(all).map(([name, settings]) => parseDevice(name, settings));
+  for (const [first, ...others] of Map.groupBy(devices, tokenOf).values()) {
+    // A token has one PIN, which gives access to all of its keys.
+    const other = others.find(({ account }) => account !== first?.account);
+    if (other !== undefined)
+      throw new Error(`the devices ${first?.name} and ${other.name} give one token to two accounts`);
+  }
+  return devices;
+}
+
+const tokenOf = ({ module, token, parameters, environment = {} }: Device): string =>
+  JSON.stringify([module, token, parameters, Object.entries(environment).sort()]);
+
+function parseDevice(name: string, settings: unknown): Device {
+  const invalid = (what: string): Error => new Error(`the device ${name} ${what}`);
+  if (!DEVICE_NAME.test(name))
+    throw invalid('needs a name of up to 32 lower-case letters, digits and hyphens');
+  if (!isMap(settings)) throw invalid('needs module, token and account');
+  const unknown = Object.keys(settings).find((key) => !KEYS.includes(key));
+  if (unknown !== undefined) throw invalid(`has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
+  const { module, token, account, parameters, environment = {}, 'generates-iv': iv = 'false' } = settings;
+  if (typeof module !== 'string' || !isAbsolute(module)) throw invalid('needs module, an absolute path');
+  if (typeof token !== 'string' || token === '') throw invalid('needs token, the label of its token');
+  if (typeof account !== 'string' || parseAccountId(account) === undefined)
+    throw invalid('needs account, the 12 digits of the account that may use it');
+  if (parameters !== undefined && typeof parameters !== 'string') throw invalid('needs text as parameters');
+  if (!isMap(environment) || Object.values(environment).some((value) => typeof value !== 'string'))
+    throw invalid('needs a map of variables as environment');
+  if (iv !== 'true' && iv !== 'false') throw invalid('needs true or false as generates-iv');
+  return {
+    name,
+    account,
+    module,
+    token,
+    ...(parameters !== undefined && { parameters }),
+    environment: environment as Record<string, string>,
+    generatesIv: iv === 'true',
+  };
+}

@@ -1,0 +1,319 @@
+/** The set of running HSMs, and the handlers of the server's requests. */
+
+import type { Socket } from 'node:net';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { type Route, routesOf } from '../../base/wire/link.ts';
+import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { HsmLink } from '../hsm/protocol/link.ts';
+import { modes } from '../hsm/protocol/values.ts';
+import { BackupFiles } from './backup-files.ts';
+import type { BackupTarget } from './backup-target.ts';
+import { BrokerProcess } from './broker/process.ts';
+import type { Device } from './devices.ts';
+import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
+import { HostedHsm } from './hosted-hsm.ts';
+import { Images } from './images.ts';
+import { leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
+import { PeerSockets } from './peer-sockets.ts';
+import { RollbackMarks } from './rollback-marks.ts';
+
+/** The settings of a host that runs on a machine of its own. */
+export interface OwnMachine {
+  readonly id: string;
+  /** All HSMs listen on it, each on its own port. */
+  readonly address: string;
+  readonly devices: readonly Device[];
+  /** Default: none. */
+  readonly backupTarget?: BackupTarget;
+}
+
+export interface HostOptions {
+  readonly data: string;
+  readonly machine?: OwnMachine;
+  readonly log: Log;
+  /** Requests the host secret. The answer arrives through `HostedHsm.start` or `HostedHsm.startFailed`. */
+  requestSecret(hsmId: string, family: string): void;
+}
+
+const APPROVAL_POLL_MS = 1_000;
+const LEADER_CODES: ReadonlySet<number> = new Set(leaderMessages.map((name) => toHost[name].code));
+
+/** Runs the HSMs that the server requests, connects the members of each cluster, and reports their status. */
+export class Host {
+  readonly #options: HostOptions;
+  readonly #marks: RollbackMarks;
+  readonly #backups: BackupFiles;
+  readonly #images: Images;
+  readonly #peers = new PeerSockets();
+  readonly #hsms = new Map<string, HostedHsm>();
+  /** The work that follows a change of an HSM's status, in one queue for each HSM. */
+  readonly #work = new TaskQueue();
+  /** Polls for the approval of an HSM that joins, keyed by cluster. */
+  readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
+  /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
+  readonly #brokers = new Map<string, BrokerProcess>();
+  /** The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one again. */
+  readonly #removed = new Set<string>();
+  /** The connections of the server's nodes. */
+  readonly #nodes = new Set<HsmLink<typeof toFront>>();
+  /** The one that made the latest claim. */
+  #leader: HsmLink<typeof toFront> | undefined;
+  #areClientsPaused = false;
+
+  constructor(options: HostOptions) {
+    this.#options = options;
+    this.#marks = new RollbackMarks(options.data);
+    this.#backups = new BackupFiles(options.data);
+    this.#images = new Images(options.machine?.backupTarget ?? { kind: 'none' }, this.#backups);
+  }
+
+  hsm(id: string): HostedHsm | undefined {
+    return this.#hsms.get(id);
+  }
+
+  /** Serves the requests of one node of the server. */
+  attach(socket: Socket): void {
+    const routes = routesOf(toHost, {
+      run: (request) => this.#run(request),
+      describe: async ({ hsmId }) => {
+        const hsm = this.#require(hsmId);
+        await hsm.refresh();
+        return hsm.status();
+      },
+      initialize: async ({ hsmId, certificate, trustAnchor }) => {
+        const hsm = this.#require(hsmId);
+        await hsm.link().call('initialize', { certificate, trustAnchor });
+        await hsm.refresh();
+        return {};
+      },
+      remove: ({ hsmId }) => this.#remove(hsmId),
+      backup: async ({ hsmId, backupId }) => {
+        const hsm = this.#require(hsmId);
+        const { changes } = await hsm.link().call('describe', {});
+        const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
+        await this.#images.copyToFolder(blob);
+        // An image must not let DeleteHsm skip its last backup.
+        if (backupId === IMAGE_BACKUP_ID) return made;
+        await this.#marks.set(hsmId, { saved: changes });
+        this.#changed(hsm);
+        return made;
+      },
+      removeBackup: async ({ backupId }) => {
+        await this.#backups.remove(backupId);
+        return {};
+      },
+      copyBackup: async ({ backupId, sourceId }) => {
+        await this.#backups.copy(sourceId, backupId);
+        return {};
+      },
+      exports: ({ hsmId, after }) => this.#require(hsmId).link().call('exports', { after }),
+      unwrapped: ({ hsmId, after }) => this.#require(hsmId).link().call('unwrapped', { after }),
+      exportsRecorded: ({ hsmId, ids }) => this.#require(hsmId).link().call('exportsRecorded', { ids }),
+      identify: () => ({ machine: this.#options.machine?.id ?? '' }),
+      claim: () => {
+        this.#leader = link;
+        return {};
+      },
+      report: ({ hsmId }) => {
+        const hsm = this.#hsms.get(hsmId);
+        if (hsm !== undefined) sendStatus(link, hsm);
+        return {};
+      },
+      pauseClients: async ({ isPaused }) => {
+        this.#areClientsPaused = isPaused;
+        await Promise.all([...this.#hsms.values()].map((hsm) => hsm.pauseClients(isPaused)));
+        return {};
+      },
+      hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
+      backupTarget: () => this.#images.describeTarget(),
+      makeImage: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
+      readImage: (request) => this.#images.read(request),
+      writeBackup: async (request) => {
+        await this.#images.receive(request);
+        return {};
+      },
+    });
+    const link: HsmLink<typeof toFront> = new HsmLink(socket, toFront, {
+      routes: routes.map((route) =>
+        route && LEADER_CODES.has(route.code) ? this.#fenced(route, () => link) : route,
+      ),
+      pauseWhenBlocked: true,
+      failed: (error) => this.#options.log('host-request-failed', errorOrigin(error)),
+      closed: () => this.#nodes.delete(link),
+    });
+    this.#nodes.add(link);
+  }
+
+  /** Passes the connection of the HSM `from` on another host to the HSM `hsmId`. */
+  acceptPeer(hsmId: string, from: string, socket: Socket): void {
+    const hsm = this.#hsms.get(hsmId);
+    if (hsm === undefined) socket.destroy();
+    else hsm.remotePeers.accept(from, socket);
+  }
+
+  async stop(): Promise<void> {
+    for (const poll of this.#approvalPolls.values()) clearTimeout(poll);
+    await Promise.all([...this.#hsms.values()].map((hsm) => hsm.stop()));
+    for (const broker of this.#brokers.values()) broker.kill();
+  }
+
+  #fenced(route: Route, link: () => HsmLink<typeof toFront>): Route {
+    const handle = (request: unknown): unknown => {
+      if (this.#leader !== link()) throw new HsmError('not-allowed', 'another node of the server leads');
+      return route.handle(request);
+    };
+    return { ...route, handle };
+  }
+
+  #connectBroker(request: RunRequest): Promise<Socket> {
+    const { clusterId } = request;
+    const device = this.#deviceOf(request);
+    const broker = this.#brokers.get(clusterId) ?? new BrokerProcess(clusterId, this.#options.log);
+    this.#brokers.set(clusterId, broker);
+    return broker.connect(device);
+  }
+
+  /** A module is code, so a server on another machine, which may be hostile, never chooses one. */
+  #deviceOf({ device }: RunRequest): Device {
+    const given = (): Device[] => (device?.settings === undefined ? [] : [JSON.parse(device.settings)]);
+    const devices = this.#options.machine?.devices ?? given();
+    const found = devices.find(({ name, account }) => name === device?.name && account === device.account);
+    if (found !== undefined) return found;
+    throw new HsmError('device', 'the setting devices of its machine has no such device for this account');
+  }
+
+  #require(hsmId: string): HostedHsm {
+    const hsm = this.#hsms.get(hsmId);
+    if (hsm === undefined) throw new HsmError('not-found', `the HSM ${hsmId} does not run here`);
+    return hsm;
+  }
+
+  #run(asked: RunRequest): Record<string, never> {
+    if (this.#removed.has(asked.hsmId)) return {};
+    const request = { ...asked, address: this.#options.machine?.address ?? asked.address };
+    const running = this.#hsms.get(request.hsmId);
+    if (running !== undefined) {
+      if (request.clusterId !== running.request.clusterId)
+        throw new HsmError('refused', `${request.hsmId} belongs to another cluster`);
+      running.request = request;
+      // The members in the request may have changed, and the host acts on them with the next status.
+      running.checkHealth();
+      return {};
+    }
+    const { data, log, requestSecret } = this.#options;
+    const hsm = new HostedHsm(request, {
+      data,
+      log,
+      marks: this.#marks,
+      requestSecret,
+      areClientsPaused: () => this.#areClientsPaused,
+      bytesOf: (account) =>
+        this.#hsms
+          .values()
+          .filter((each) => each.request.limit?.account === account)
+          .reduce((sum, each) => sum + each.fileBytes, 0),
+      connectBroker: (current) => this.#connectBroker(current),
+      changed: (changed) => this.#changed(changed),
+      peerLost: (hsmId, otherId) => {
+        const [one, other] = [this.#hsms.get(hsmId), this.#hsms.get(otherId)];
+        if (one !== undefined && other !== undefined) this.#peers.reconnect(one, other);
+      },
+    });
+    this.#hsms.set(request.hsmId, hsm);
+    return {};
+  }
+
+  async #remove(hsmId: string): Promise<Record<string, never>> {
+    const hsm = this.#hsms.get(hsmId);
+    this.#hsms.delete(hsmId);
+    this.#removed.add(hsmId);
+    if (hsm !== undefined) {
+      this.#peers.remove(hsm);
+      await hsm.stop();
+      if (this.#membersWith(hsm).length === 0) this.#brokers.delete(hsm.request.clusterId);
+    }
+    eraseHsmFiles(this.#options.data, hsmId);
+    await this.#marks.remove(hsmId);
+    return {};
+  }
+
+  #changed(hsm: HostedHsm): void {
+    // The HSM is still being constructed, or was removed.
+    if (this.#hsms.get(hsm.id) !== hsm) return;
+    for (const node of this.#nodes) sendStatus(node, hsm);
+    hsm.remotePeers.update();
+    const members = this.#membersWith(hsm);
+    this.#peers.update(members);
+    this.#pollApproval(hsm, members);
+    for (const each of members) void this.#work.run(() => this.#serve(each, members), each.id);
+  }
+
+  #membersWith({ request }: HostedHsm): readonly HostedHsm[] {
+    return [...this.#hsms.values()].filter((each) => each.request.clusterId === request.clusterId);
+  }
+
+  /** An HSM does not notify the host when its administrator approves another HSM, so the host polls. */
+  #pollApproval({ request: { clusterId } }: HostedHsm, members: readonly HostedHsm[]): void {
+    if (this.#approvalPolls.has(clusterId) || members.every(({ state }) => state !== 'joining')) return;
+    const poll = (): void => {
+      this.#approvalPolls.delete(clusterId);
+      for (const each of members) if (each.state === 'active') each.checkHealth();
+    };
+    this.#approvalPolls.set(clusterId, setTimeout(poll, APPROVAL_POLL_MS).unref());
+  }
+
+  /** Restores the HSM's backup if needed, and updates its member list and replica flag. Never rejects. */
+  async #serve(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
+    try {
+      await this.#restoreIfRequested(hsm);
+      await hsm.stopWaitingForLostMembers();
+      await this.#updateMembers(hsm, members);
+      await hsm.setHasReplica(this.#hasReplica(hsm, members));
+      hsm.clearProblem();
+    } catch (error) {
+      if (error instanceof HsmError && error.code === 'unavailable') return;
+      this.#options.log('hsm-not-served', { hsm: hsm.id, ...errorOrigin(error) });
+      hsm.reportProblem(error);
+    }
+  }
+
+  async #restoreIfRequested(hsm: HostedHsm): Promise<void> {
+    const { backupId, clusterCertificate } = hsm.request;
+    if (hsm.state !== 'restoring' || backupId === '') return;
+    await this.#backups.restore(hsm.link(), backupId, clusterCertificate);
+    await hsm.refresh();
+  }
+
+  /**
+   * Removes deleted members from the cluster. In unattended mode it also approves those that join on this host. It
+   * never approves one on another host, because a hostile server could name an HSM of its own.
+   */
+  async #updateMembers(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
+    const known = hsm.described;
+    if (hsm.state !== 'active' || known === undefined) return;
+    for (const id of known.members)
+      if (id !== hsm.id && hsm.request.removed.includes(id))
+        await hsm.link().call('removeMember', { hsmId: id });
+    if (modes[known.mode] !== 'unattended') return;
+    for (const other of members) {
+      if (other.state !== 'joining' || known.members.includes(other.id)) continue;
+      const identity = other.described?.identity ?? Buffer.alloc(0);
+      await hsm.link().call('approveMember', { hsmId: other.id, identity });
+      await hsm.refresh();
+    }
+  }
+
+  /** Whether an active member or a backup has every key of the HSM. A backup counts if nothing changed since. */
+  #hasReplica(hsm: HostedHsm, members: readonly HostedHsm[]): boolean {
+    const { changes, saved } = hsm.status();
+    return (
+      members.some((other) => other !== hsm && other.state === 'active') || (saved > 0 && saved >= changes)
+    );
+  }
+}
+
+/** A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status. */
+function sendStatus(node: HsmLink<typeof toFront>, hsm: HostedHsm): void {
+  node.call('status', hsm.status()).catch(() => node.close());
+}

@@ -1,0 +1,390 @@
+/**
+ * One HSM process. It is started in a sandbox with its files and the host secret, health-checked, and restarted when it
+ * exits. The host keeps the status that the HSM last reported.
+ */
+import type { ChildProcess } from 'node:child_process';
+import type { Socket } from 'node:net';
+import {
+  DiskSpaceMonitor,
+  freeSpace,
+  isReserveLow,
+  SHARE_RATIO,
+  spaceForRows,
+} from '../../base/files/disk-space.ts';
+import { addressMatcher } from '../../base/net/trusted-proxies.ts';
+import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
+import { Child } from '../../base/processes/child.ts';
+import { hsmFlags, startSandboxed } from '../../base/processes/sandbox.ts';
+import { makePair } from '../../base/processes/socket-pair.ts';
+import { programFile } from '../../base/program-file.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
+import { HostLink, type HostReply, type RollbackMark } from '../hsm/client/host-link.ts';
+import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
+import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
+import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
+import { ClientPort } from './client-port.ts';
+import { closeAll, type HsmFiles, hasHsmStore, hsmFileBytes, openHsmFiles } from './files.ts';
+import type { HsmStatus, RunRequest } from './messages.ts';
+import { RemotePeers } from './remote-peers.ts';
+import type { RollbackMarks } from './rollback-marks.ts';
+
+export interface HostedHsmParts {
+  readonly data: string;
+  readonly marks: RollbackMarks;
+  readonly log: Log;
+  /** Requests the host secret. The answer arrives through `start` or `startFailed`. */
+  requestSecret(hsmId: string, family: string): void;
+  areClientsPaused(): boolean;
+  /** Returns the size of the files of an account's HSMs on this host. */
+  bytesOf(account: string): number;
+  /** The status has changed. */
+  changed(hsm: HostedHsm): void;
+  peerLost(hsmId: string, otherId: string): void;
+  /** Resolves with a socket to the broker of the HSM's cluster. Rejects with HsmError `device`. */
+  connectBroker(request: RunRequest): Promise<Socket>;
+}
+
+const MAIN = programFile('keys/hsm/main');
+const HEALTH_CHECK_MS = 10_000;
+const GRACE_MS = 2_000;
+/** An HSM reads its whole audit log when it starts: a million lines take some seconds. */
+const START_MS = 600_000;
+
+type Description = HostReply<'describe'>;
+
+/** Supervises one HSM. The constructor opens its port and requests the secret, whose arrival starts the process. */
+export class HostedHsm {
+  request: RunRequest;
+  /** The size of its files at the last health check. */
+  fileBytes: number;
+  readonly remotePeers = new RemotePeers(this, () => this.#parts.changed(this));
+  readonly #parts: HostedHsmParts;
+  readonly #port: ClientPort;
+  readonly #disk: DiskSpaceMonitor;
+  readonly #backoff = new Backoff(defaultBackoff);
+  #child: Child | undefined;
+  #link: HostLink | undefined;
+  #described: Description | undefined;
+  #portProblem = '';
+  #diskProblem = '';
+  #problem = '';
+  #stopHealthChecks: (() => void) | undefined;
+  #restart: NodeJS.Timeout | undefined;
+  #hasReplica: boolean | undefined;
+  #stopped = false;
+
+  constructor(request: RunRequest, parts: HostedHsmParts) {
+    this.request = request;
+    this.#parts = parts;
+    this.fileBytes = hsmFileBytes(parts.data, request.hsmId);
+    this.#port = new ClientPort({
+      address: request.address,
+      port: request.port,
+      connected: (socket) => this.#admitClient(socket),
+      problem: (text) => {
+        this.#portProblem = text;
+        parts.changed(this);
+      },
+    });
+    this.#disk = new DiskSpaceMonitor([{ folder: parts.data, name: 'HSMs' }], {
+      lowBytes: CHANGE_SPACE,
+      reserveBytes: 2 * CHANGE_SPACE,
+      everyMs: 1_000,
+      onChange: (isFull) => this.#diskChanged(isFull),
+    });
+    parts.requestSecret(request.hsmId, request.family);
+  }
+
+  get id(): string {
+    return this.request.hsmId;
+  }
+
+  get state(): HsmState | undefined {
+    return this.#described === undefined ? undefined : hsmStates[this.#described.state];
+  }
+
+  /** The last report of the HSM. Undefined while it does not run. */
+  get described(): Description | undefined {
+    return this.#described;
+  }
+
+  status(): HsmStatus {
+    const { changes, saved } = this.#parts.marks.get(this.id);
+    const known = this.#described;
+    return {
+      hsmId: this.id,
+      running: known !== undefined,
+      problem: this.#problem || this.#portProblem || (this.#isIdle ? '' : this.#diskProblem),
+      state: known?.state ?? 0,
+      mode: known?.mode ?? 0,
+      reason: known?.reason ?? '',
+      csr: known?.csr ?? '',
+      clusterCertificate: known?.clusterCertificate ?? '',
+      trustAnchor: known?.trustAnchor ?? '',
+      certificate: known?.certificate ?? '',
+      identity: known?.identity ?? Buffer.alloc(0),
+      // A locked HSM cannot report its number of changes, so fall back to the rollback mark.
+      changes: Math.max(known?.changes ?? 0, changes),
+      saved,
+      members: known?.members ?? [],
+      online: known?.online ?? [],
+      users: known?.users ?? 0,
+      keys: known?.keys ?? 0,
+      exports: known?.exports ?? 0,
+      activated: known?.activated ?? false,
+      deviceProblem: known?.deviceProblem ?? '',
+      audit: known?.audit,
+      fileBytes: this.fileBytes,
+      unreached: [...this.remotePeers.unreached],
+    };
+  }
+
+  /** Whether the HSM is locked, halted or zeroized. A full disk is not reported then, as the state matters more. */
+  get #isIdle(): boolean {
+    return this.state === 'locked' || this.state === 'halted' || this.state === 'zeroized';
+  }
+
+  /** Starts the process at once, so that only the HSM can read from the socket. */
+  start(secret: Socket): void {
+    const startedAt = performance.now();
+    if (this.#stopped || this.#child !== undefined) {
+      secret.destroy();
+      return;
+    }
+    const child = new Child(
+      {
+        name: this.id,
+        spawn: () => this.#spawn(secret),
+        failed: () => undefined,
+        message: (message) => this.#receive(message as FromHsm),
+        ended: (code) => {
+          this.#ended(code, performance.now() - startedAt);
+          return false;
+        },
+      },
+      defaultBackoff,
+      this.#parts.log,
+    );
+    this.#child = child;
+    try {
+      this.#requireStore();
+      child.start();
+    } catch (error) {
+      this.#child = undefined;
+      this.startFailed(`The HSM cannot be started: ${(error as Error).message}.`);
+    } finally {
+      secret.destroy();
+    }
+  }
+
+  /** A server that was restored from a backup lists HSMs whose files do not exist. */
+  #requireStore(): void {
+    if (!this.request.made || hasHsmStore(this.#parts.data, this.id)) return;
+    throw new Error(
+      'its files are missing. Put them back, or delete the HSM and create another one from a backup',
+    );
+  }
+
+  /** Retries later. Logs each reason once. */
+  startFailed(problem: string): void {
+    if (problem !== this.#problem) this.#parts.log('hsm-not-started', { hsm: this.id, reason: problem });
+    this.#setProblem(problem);
+    this.#restartAfter(this.#backoff.next(0));
+  }
+
+  /** Throws HsmError `unavailable` while the HSM does not run. */
+  link(): HostLink {
+    if (this.#link === undefined) throw new HsmError('unavailable', `the HSM ${this.id} does not run now`);
+    return this.#link;
+  }
+
+  /** Passes the socket to the HSM, or closes it while the HSM does not run. */
+  sendSocket(message: ToHsm, socket: Socket): void {
+    if (this.#child === undefined || this.#link === undefined) socket.destroy();
+    else this.#child.send(message, socket);
+  }
+
+  /** Asks the HSM for its status. Rejects with HsmError. */
+  async refresh(): Promise<void> {
+    const link = this.link();
+    const { state, ...described } = await link.call('describe', {});
+    if (link !== this.#link) return;
+    this.#described = { ...described, state, identity: Buffer.from(described.identity) };
+    this.#parts.changed(this);
+  }
+
+  /** Refreshes the status. Kills an HSM that does not respond, so that it is restarted. */
+  checkHealth(): void {
+    // An HSM that is starting is refreshed once it has started.
+    if (this.#link === undefined) return;
+    this.fileBytes = hsmFileBytes(this.#parts.data, this.id);
+    const isLow = this.#isOutOfSpace();
+    Promise.all([this.#link.call('setDiskLow', { isLow }), this.refresh()]).catch((error: unknown) => {
+      this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
+      this.#child?.kill();
+    });
+  }
+
+  /** Whether more growth would take the reserve, or the space of other accounts (docs/internals/decisions/ledger.md). */
+  #isOutOfSpace(): boolean {
+    const { limit } = this.request;
+    const free = freeSpace(this.#parts.data);
+    if (isReserveLow(free) || limit?.isReached) return true;
+    return (
+      limit?.isShare === true && this.#parts.bytesOf(limit.account) > SHARE_RATIO * spaceForRows(free, 0)
+    );
+  }
+
+  /** Clears the last reported failure, if the HSM is running. */
+  clearProblem(): void {
+    if (this.#link !== undefined) this.#setProblem('');
+  }
+
+  reportProblem(error: unknown): void {
+    this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its output.');
+  }
+
+  /** The HSM erases itself after tampering only if another copy of its keys exists. */
+  async setHasReplica(hasReplica: boolean): Promise<void> {
+    if (this.#hasReplica === hasReplica || this.#link === undefined) return;
+    this.#hasReplica = hasReplica;
+    await this.#link.call('setHasReplica', { hasReplica });
+  }
+
+  /** Without this, an HSM would stay `behind` for ever if a member was deleted or its host lost after the start. */
+  async stopWaitingForLostMembers(): Promise<void> {
+    if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });
+  }
+
+  /** An HSM that does not run has no clients, and gets none during a pause. */
+  async pauseClients(isPaused: boolean): Promise<void> {
+    const link = this.#link;
+    await link?.call('pauseClients', { isPaused }).catch((error: unknown) => {
+      if (!link.closed) throw error;
+    });
+  }
+
+  /** Stops the HSM for good. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    clearTimeout(this.#restart);
+    this.#port.close();
+    this.remotePeers.close();
+    this.#disk.stop();
+    await this.#link?.call('stop', {}).catch(() => undefined);
+    await this.#child?.stop(GRACE_MS);
+  }
+
+  /** Like a security group, this decides when a connection is made. The HSM never sees a refused one. */
+  #admitClient(socket: Socket): void {
+    const { clientNetworks } = this.request;
+    const isAllowed =
+      clientNetworks.length === 0 || addressMatcher(clientNetworks)(socket.remoteAddress ?? '');
+    if (isAllowed && !this.#parts.areClientsPaused()) this.sendSocket({ type: 'client' }, socket);
+    else socket.destroy();
+  }
+
+  #setProblem(problem: string): void {
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    this.#parts.changed(this);
+  }
+
+  #diskChanged(isFull: boolean): void {
+    const { data, log, changed } = this.#parts;
+    this.#diskProblem = isFull ? `Keys can be used, but not created or changed: ${DISK_FULL}.` : '';
+    if (isFull) log('hsm-disk-full', { hsm: this.id, folder: data, reason: this.#diskProblem });
+    else log('hsm-disk-has-room', { hsm: this.id });
+    changed(this);
+  }
+
+  #spawn(secret: Socket): ChildProcess {
+    const files = openHsmFiles(this.#parts.data, this.id);
+    try {
+      return startHsm(files, secret);
+    } finally {
+      closeAll(files);
+    }
+  }
+
+  #receive(message: FromHsm): void {
+    if (message.type === 'peer-lost') this.#parts.peerLost(this.id, message.hsmId);
+    if (message.type === 'ready')
+      this.#connect().catch((error: unknown) => {
+        this.#parts.log('hsm-not-met', { hsm: this.id, ...errorOrigin(error) });
+        this.reportProblem(error);
+        this.#child?.kill();
+      });
+  }
+
+  async #connect(): Promise<void> {
+    const child = this.#child;
+    const [given, kept] = await makePair();
+    child?.send({ type: 'host' } satisfies ToHsm, given);
+    const link: HostLink = new HostLink(kept, {
+      mark: (mark: RollbackMark) => this.#parts.marks.set(this.id, mark),
+      changed: () => this.checkHealth(),
+      broker: async () =>
+        child?.send({ type: 'broker' } satisfies ToHsm, await this.#parts.connectBroker(this.request)),
+      failed: (error) => this.#parts.log('hsm-request-failed', { hsm: this.id, ...errorOrigin(error) }),
+      closed: () => child?.kill(),
+    });
+    await link.call('start', this.#startRequest(), START_MS);
+    this.#link = link;
+    this.#hasReplica = undefined;
+    this.#stopHealthChecks = repeat(HEALTH_CHECK_MS, () => this.checkHealth());
+    await this.refresh();
+    this.#setProblem('');
+  }
+
+  /** The number of changes that each other member is known to have made. */
+  #others() {
+    const { members, peers } = this.request;
+    const here = members.filter((id) => id !== this.id);
+    return [
+      ...here.map((hsmId) => ({ hsmId, changes: this.#parts.marks.get(hsmId).changes })),
+      ...peers.map(({ hsmId, changes }) => ({ hsmId, changes })),
+    ];
+  }
+
+  #startRequest() {
+    const { clusterId, bootstrap, mode, device } = this.request;
+    const { records, tag } = this.#parts.marks.get(this.id);
+    return {
+      clusterId,
+      hsmId: this.id,
+      bootstrap,
+      mode,
+      mark: { records, tag },
+      others: this.#others(),
+      device: device?.name,
+    };
+  }
+
+  #ended(code: number | null, livedMs: number): void {
+    this.#stopHealthChecks?.();
+    this.#child = undefined;
+    this.#link?.close();
+    this.#link = undefined;
+    this.#described = undefined;
+    this.#parts.changed(this);
+    if (this.#stopped) return;
+    if (code === FATAL_EXIT) this.#setProblem('The HSM refused to start; see its output.');
+    const waitMs = this.#backoff.next(livedMs);
+    this.#parts.log('hsm-restart', { hsm: this.id, end: code ?? 'killed', waitMs });
+    this.#restartAfter(waitMs);
+  }
+
+  /** Each start needs the host secret again. */
+  #restartAfter(waitMs: number): void {
+    if (this.#stopped) return;
+    this.#restart = setTimeout(() => this.#parts.requestSecret(this.id, this.request.family), waitMs);
+  }
+}
+
+function startHsm([log, slotA, slotB, audit]: HsmFiles, secret: Socket): ChildProcess {
+  const stdio = ['ignore', 'ignore', 'inherit', log, slotA, slotB, audit, secret, 'ipc'] as const;
+  return startSandboxed(hsmFlags(), [MAIN], [...stdio]);
+}

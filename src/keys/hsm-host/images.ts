@@ -1,0 +1,99 @@
+/**
+ * The images that a host makes for the server's repository (docs/internals/formats/hsm-image.md). The server may be
+ * hostile, so only the host's own settings decide whether an image leaves the machine, and who can decrypt it.
+ */
+import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { encryptBytesToRecipient } from '../../base/crypto/age.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { originOfBackup } from '../hsm/client/backup-header.ts';
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { type BackupFiles, PART } from './backup-files.ts';
+import { type BackupTarget, backupTargets } from './backup-target.ts';
+import type { HostReply, HostRequest } from './client.ts';
+import type { HostedHsm } from './hosted-hsm.ts';
+import { writeHsmFile } from './rollback-marks.ts';
+
+export class Images {
+  readonly #target: BackupTarget;
+  readonly #backups: BackupFiles;
+  /** The writes to the backup folder, in one queue for each cluster. */
+  readonly #copies = new TaskQueue();
+  /** The images that the server has not read to their end, by HSM id. */
+  readonly #unread = new Map<string, Uint8Array>();
+  /** The backup that the server is sending. There is only one, which bounds the memory. */
+  #incoming: { readonly backupId: string; readonly parts: Buffer[]; size: number } | undefined;
+
+  constructor(target: BackupTarget, backups: BackupFiles) {
+    this.#target = target;
+    this.#backups = backups;
+  }
+
+  describeTarget(): HostReply<'backupTarget'> {
+    const target = this.#target;
+    return {
+      kind: backupTargets.indexOf(target.kind),
+      recipient: target.kind === 'recovery-key' ? target.recipient : '',
+    };
+  }
+
+  /** See the message `makeImage`. */
+  async make(hsm: HostedHsm): Promise<HostReply<'makeImage'>> {
+    const target = this.#target;
+    if (target.kind === 'none') throw new HsmError('not-allowed', 'this machine sends no images');
+    const { blob, keys, hostOpens } = await this.#backups.fetch(hsm.link());
+    await this.copyToFolder(blob);
+    const sent = target.kind === 'folder' ? Buffer.alloc(0) : blob;
+    const image =
+      target.kind === 'recovery-key' ? await encryptBytesToRecipient(target.recipient, blob) : sent;
+    this.#unread.set(hsm.id, image);
+    return { size: image.length, sha256: hash('sha256', image, 'buffer'), keys, hostOpens };
+  }
+
+  /**
+   * If the target is a folder, durably replaces the file of the backup's cluster there. The server chooses the ids of
+   * clusters, and could create an empty one under the id of another. It cannot give that one the other's first
+   * certificate, so a file is replaced only by a backup with the same certificate. Rejects with HsmError `refused` if not.
+   */
+  async copyToFolder(backup: Buffer): Promise<void> {
+    if (this.#target.kind !== 'folder') return;
+    const { clusterId, clusterCertificate } = assertDefined(originOfBackup(backup), 'header');
+    const path = join(this.#target.folder, clusterId);
+    const replace = async (): Promise<void> => {
+      const present = existsSync(path) ? originOfBackup(await readFile(path)) : undefined;
+      if (present !== undefined && present.clusterCertificate !== clusterCertificate)
+        throw new HsmError('refused', `the backup folder of its machine has another cluster as ${clusterId}`);
+      await writeHsmFile(path, backup);
+    };
+    await this.#copies.run(replace, clusterId).catch((error: NodeJS.ErrnoException) => {
+      if (error instanceof HsmError) throw error;
+      throw new HsmError('unavailable', `the backup folder of its machine cannot be written (${error.code})`);
+    });
+  }
+
+  /** See the message `readImage`. */
+  read({ hsmId, offset }: HostRequest<'readImage'>): HostReply<'readImage'> {
+    const image = this.#unread.get(hsmId);
+    if (image === undefined) throw new HsmError('not-found', `there is no image of ${hsmId}`);
+    if (offset + PART >= image.length) this.#unread.delete(hsmId);
+    return { part: image.subarray(offset, offset + PART) };
+  }
+
+  /** See the message `writeBackup`. */
+  async receive({ backupId, size, offset, part }: HostRequest<'writeBackup'>): Promise<void> {
+    if (this.#target.kind !== 'server')
+      throw new HsmError('not-allowed', 'it was not started with --backup-to-server');
+    if (offset === 0) this.#incoming = { backupId, parts: [], size: 0 };
+    const incoming = this.#incoming;
+    if (incoming?.backupId !== backupId || incoming.size !== offset || offset + part.length > size)
+      throw new HsmError('busy', 'it is receiving another backup');
+    incoming.parts.push(Buffer.from(part));
+    incoming.size += part.length;
+    if (incoming.size < size) return;
+    this.#incoming = undefined;
+    await this.#backups.write(backupId, Buffer.concat(incoming.parts));
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox forbids,
+ * and passes them the descriptors and sockets. It holds no key. Its argument is the data folder. On a machine of its
+ * own, the variable MACHINE has its settings as JSON.
+ */
+import type { Socket } from 'node:net';
+import { exitWithParent } from '../../base/wire/parent.ts';
+import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
+import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
+import { Host, type OwnMachine } from './host.ts';
+import type { FromHsmHost, ToHsmHost } from './ipc.ts';
+
+exitWithParent();
+const log = createLog('hsm-host');
+const [, , data = ''] = process.argv;
+const { MACHINE } = process.env;
+const host = open();
+
+process.on('message', (message: ToHsmHost, handle: unknown) => {
+  // Undefined if the other end was closed before the socket was passed on.
+  const socket = handle as Socket | undefined;
+  switch (message.type) {
+    case 'front':
+      if (socket !== undefined) host.attach(socket);
+      return;
+    case 'peer':
+      if (socket !== undefined) host.acceptPeer(message.hsmId, message.from, socket);
+      return;
+    case 'secret':
+      // Start the HSM at once: this process must not read from the socket.
+      if (socket !== undefined) host.hsm(message.hsmId)?.start(socket);
+      socket?.destroy();
+      return;
+    case 'no-secret':
+      host.hsm(message.hsmId)?.startFailed(message.message);
+      return;
+    case 'ping':
+      send({ type: 'pong' });
+      return;
+    case 'stop':
+      void host.stop().finally(() => process.exit(0));
+  }
+});
+send({ type: 'ready' });
+
+function open(): Host {
+  try {
+    return new Host({
+      data,
+      ...(MACHINE !== undefined && { machine: JSON.parse(MACHINE) as OwnMachine }),
+      log,
+      requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
+    });
+  } catch (error) {
+    log('host-refused', errorOrigin(error));
+    process.exit(FATAL_EXIT);
+  }
+}
+
+function send(message: FromHsmHost): void {
+  // Sending fails when the parent has ended; this process then ends too (exitWithParent).
+  process.send?.(message, undefined, undefined, () => undefined);
+}

@@ -1,0 +1,119 @@
+/** Connects to a host of HSMs or volumes on another machine, and retries until it answers. */
+
+import type { Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
+import { addressText } from '../hsm/client/address.ts';
+import type { HsmAddress } from '../hsm/client/connection.ts';
+import { HostClient, type HostClientOptions } from './client.ts';
+import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
+import type { PeerRoute } from './messages.ts';
+import { connectToHost, type HostKind, HSM_HOST, peerIdentity, peerKey } from './preshared-key.ts';
+
+/** The client that gets the connections. */
+interface Client {
+  problem: string | undefined;
+  isAtOwnAddress?: boolean;
+  readonly isClosed?: boolean;
+  attach(socket: Socket): void;
+}
+
+export interface RemoteHostOptions {
+  /** Default: a host of HSMs. */
+  readonly kind?: HostKind;
+  readonly address: HsmAddress;
+  /** The address at which other hosts reach it. Default: `address`. */
+  readonly peerAddress?: HsmAddress | undefined;
+  /** Returns the pre-shared key. It is called for every attempt. */
+  readKey(): Promise<Buffer>;
+  /** The name under which `Commits` remembers the host. Default: its address. */
+  readonly name?: string;
+  /** If this is set, tenants get it in place of the network's error, which only the log has. */
+  readonly advice?: string;
+  warn(event: string, facts: Readonly<Record<string, unknown>>): void;
+}
+
+const EXCHANGE_MS = 5_000;
+const IS_COPY =
+  'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
+  'If no other copy will run again, remove the file last-commit from the data folder of that machine';
+
+/** Provides a client with TLS connections, until it is closed. */
+export class RemoteHost {
+  readonly #options: RemoteHostOptions;
+  readonly #backoff = new Backoff(defaultBackoff);
+  #key: Buffer | undefined;
+  /** When the last attempt ended. */
+  #triedAt = 0;
+
+  constructor(options: RemoteHostOptions) {
+    this.#options = options;
+  }
+
+  /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. A node gives `commits`. Never throws. */
+  dial(host: Client, identity: string, commits?: Commits): void {
+    const wait = this.#backoff.next(performance.now() - this.#triedAt);
+    setTimeout(() => void this.#try(host, identity, commits), wait).unref();
+  }
+
+  /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key was read. */
+  route(hsmId: string, from: string): PeerRoute | undefined {
+    const { address, peerAddress = address } = this.#options;
+    return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
+  }
+
+  async #try(host: Client, identity: string, commits: Commits | undefined): Promise<void> {
+    if (host.isClosed) return;
+    const { address, readKey, advice, warn, kind = HSM_HOST } = this.#options;
+    try {
+      this.#key = await readKey();
+      const psk = this.#key;
+      const isCurrent = commits && (() => this.#exchange(psk, identity, commits));
+      if (isCurrent && !(await isCurrent())) throw new Error(IS_COPY);
+      const socket = await connectToHost(address, { psk, identity }, kind);
+      if (isCurrent) void closeUnless(isCurrent, socket);
+      this.#triedAt = performance.now();
+      host.isAtOwnAddress = socket.remoteAddress === socket.localAddress;
+      host.attach(socket);
+    } catch (error) {
+      this.#triedAt = performance.now();
+      const { message } = error as Error;
+      const failure = `The ${kind.noun} machine ${addressText(address)} cannot be reached`;
+      const problem = `${failure}: ${message === IS_COPY ? message : (advice ?? message)}`;
+      if (host.problem !== problem)
+        warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: `${failure}: ${message}` });
+      host.problem = problem;
+      this.dial(host, identity, commits);
+    }
+  }
+
+  async #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
+    const { address, kind, name = addressText(address) } = this.#options;
+    const socket = await connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind);
+    return exchangeCommit(socket, name, commits);
+  }
+}
+
+/** Returns the client for a host of HSMs on another machine. */
+export function remoteHsmClient(
+  options: RemoteHostOptions,
+  use: Pick<HostClientOptions, 'zones' | 'account' | 'added'>,
+): HostClient {
+  const remote = new RemoteHost(options);
+  const client: HostClient = new HostClient({
+    ...use,
+    machine: options.address.host,
+    requestPair: (identity, commits) => remote.dial(client, identity, commits),
+    route: (hsmId, from) => remote.route(hsmId, from),
+  });
+  return client;
+}
+
+/** Repeats the check while the socket is open. One that cannot be made leaves it open. */
+async function closeUnless(isCurrent: () => Promise<boolean>, socket: Socket): Promise<void> {
+  for (;;) {
+    await delay(EXCHANGE_MS, undefined, { ref: false });
+    if (socket.destroyed) return;
+    if (!(await isCurrent().catch(() => true))) socket.destroy();
+  }
+}

@@ -1,0 +1,173 @@
+/** The TLS listener of a host of HSMs or volumes that runs on its own machine. */
+import { constants } from 'node:crypto';
+import type { AddressInfo, Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { Log } from '../../base/wire/process-log.ts';
+import type { HsmAddress } from '../hsm/client/connection.ts';
+import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
+import {
+  type HostKind,
+  HSM_HOST,
+  isServerIdentity,
+  keepAlive,
+  parsePeerIdentity,
+  peerKey,
+  tlsOptionsFor,
+} from './preshared-key.ts';
+import { splice } from './splice.ts';
+
+const HANDSHAKE_MS = 5_000;
+/** Connections that have not authenticated yet. When there are more, the oldest is closed. */
+const MAX_UNAUTHENTICATED = 64;
+const REPORT_MS = 60_000;
+
+export interface ServerListenerOptions {
+  /** Default: a host of HSMs. */
+  readonly kind?: HostKind;
+  readonly key: Buffer;
+  /** The identity of the only server to accept. Default: the first that connects. */
+  readonly owner?: string | undefined;
+  readonly lastCommit?: LastCommit;
+  readonly log: Log;
+  /** Called for each new node; the host's socket for it is then given to `join`. */
+  readonly requestPair: (serverIdentity: string) => void;
+  /** Resolves with a socket that leads to the HSM, or with undefined if there is none. */
+  readonly connectPeer?: (hsmId: string, from: string) => Promise<Socket | undefined>;
+}
+
+/** Accepts every node of the first server that has the pre-shared key, and other hosts that have a key derived from it. */
+export class ServerListener {
+  readonly #options: ServerListenerOptions;
+  readonly #listener: Server;
+  readonly #open = new Set<Socket>();
+  readonly #unauthenticated = new Set<Socket>();
+  #refused = 0;
+  /** The nodes that wait for a socket of the host. */
+  readonly #waiting = new Set<TLSSocket>();
+  /** The identity of the first server. Others are refused, because two servers must not run the same HSMs. */
+  #owner: string | undefined;
+  /** Connections of other hosts, keyed by identity. A new one replaces the last, so that one key costs one socket. */
+  readonly #peers = new Map<string, TLSSocket>();
+
+  constructor(options: ServerListenerOptions) {
+    this.#options = options;
+    this.#owner = options.owner;
+    const identities = new WeakMap<TLSSocket, string>();
+    const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
+      const key = this.#keyOf(identity);
+      if (key !== null) identities.set(client, identity);
+      return key;
+    };
+    this.#listener = createServer(
+      // A resumed session has no identity, so none is resumed.
+      {
+        ...tlsOptionsFor(options.kind ?? HSM_HOST),
+        secureOptions: constants.SSL_OP_NO_TICKET,
+        handshakeTimeout: HANDSHAKE_MS,
+        pskCallback,
+      },
+      (client: TLSSocket) => this.#accept(client, identities.get(client) ?? ''),
+    );
+    this.#listener.on('connection', (socket: Socket) => this.#limit(socket));
+    this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
+      this.#reportRefusal(error.code ?? error.message, client.remoteAddress);
+      client.destroy();
+    });
+  }
+
+  /** Resolves with the port. */
+  listen(address: HsmAddress): Promise<number> {
+    const { promise, resolve, reject } = Promise.withResolvers<number>();
+    this.#listener.once('error', reject);
+    this.#listener.listen(address, () => resolve((this.#listener.address() as AddressInfo).port));
+    return promise;
+  }
+
+  close(): void {
+    this.#listener.close();
+    for (const socket of this.#open) socket.destroy();
+  }
+
+  /** Pipes the connection of a waiting node to and from the host's socket. */
+  join(pair: Socket): void {
+    const [node] = this.#waiting;
+    if (node === undefined) {
+      pair.destroy();
+      return;
+    }
+    this.#waiting.delete(node);
+    splice(node, pair);
+    // A host that has just started supplies one socket, however many were requested.
+    if (this.#waiting.size > 0 && this.#owner !== undefined) this.#options.requestPair(this.#owner);
+  }
+
+  #keyOf(identity: string): Buffer | null {
+    if (parsePeerIdentity(identity) !== undefined) return peerKey(this.#options.key, identity);
+    const server = identity.startsWith(EXCHANGE_PREFIX) ? identity.slice(EXCHANGE_PREFIX.length) : identity;
+    return this.#isOwner(server) ? this.#options.key : null;
+  }
+
+  #isOwner(identity: string): boolean {
+    return isServerIdentity(identity) && (this.#owner ?? identity) === identity;
+  }
+
+  #limit(socket: Socket): void {
+    this.#open.add(socket);
+    this.#unauthenticated.add(socket);
+    socket.once('close', () => {
+      this.#open.delete(socket);
+      this.#unauthenticated.delete(socket);
+    });
+    const [oldest] = this.#unauthenticated;
+    if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.destroy();
+  }
+
+  #accept(client: TLSSocket, identity: string): void {
+    for (const socket of this.#unauthenticated)
+      if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
+        this.#unauthenticated.delete(socket);
+    keepAlive(client);
+    const peer = parsePeerIdentity(identity);
+    const { lastCommit } = this.#options;
+    if (peer !== undefined) void this.#acceptPeer(client, identity, peer);
+    else if (lastCommit && identity.startsWith(EXCHANGE_PREFIX)) void lastCommit.answer(client);
+    // Two servers may begin their handshakes before the first one owns the host.
+    else if (this.#isOwner(identity)) this.#acceptNode(client, identity);
+    else client.destroy();
+  }
+
+  #acceptNode(node: TLSSocket, identity: string): void {
+    this.#owner = identity;
+    const from = node.remoteAddress ?? '';
+    node.on('error', (error) => this.#options.log('server-lost', { from, reason: error.message }));
+    node.once('close', () => this.#waiting.delete(node));
+    this.#options.log('server-connected', { from, server: identity });
+    this.#waiting.add(node);
+    this.#options.requestPair(identity);
+  }
+
+  async #acceptPeer(
+    peer: TLSSocket,
+    identity: string,
+    { hsmId, from }: { hsmId: string; from: string },
+  ): Promise<void> {
+    this.#peers.get(identity)?.destroy();
+    this.#peers.set(identity, peer);
+    peer.on('error', () => peer.destroy());
+    peer.once('close', () => this.#peers.get(identity) === peer && this.#peers.delete(identity));
+    const pair = await this.#options.connectPeer?.(hsmId, from);
+    if (pair === undefined) peer.destroy();
+    else splice(peer, pair);
+  }
+
+  /** Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the disk. */
+  #reportRefusal(reason: string, from = ''): void {
+    this.#refused += 1;
+    if (this.#refused > 1) return;
+    this.#options.log('stranger-refused', { from, reason });
+    setTimeout(() => {
+      if (this.#refused > 1) this.#options.log('strangers-refused', { more: this.#refused - 1 });
+      this.#refused = 0;
+    }, REPORT_MS).unref();
+  }
+}

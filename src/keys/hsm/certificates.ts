@@ -1,0 +1,184 @@
+/**
+ * The cluster's signing request and the certificates of HSMs (docs/internals/formats/hsm-protocol.md, "Who an HSM is"). A
+ * library encodes PKCS #10 and X.509; the signatures are ECDSA P-256 with SHA-256 (RFC 5758, section 3.2).
+ */
+import { createPublicKey, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
+import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import { AlgorithmIdentifier, Certificate, type Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
+import { DAY_MS } from '../../base/clock.ts';
+import {
+  distinguishedName,
+  ECDSA_WITH_SHA256,
+  issueCertificate,
+  pemOf,
+  signStructure,
+} from '../../base/crypto/certificates.ts';
+import {
+  type CertificateUse,
+  type Certification,
+  CLUSTER_KEY_UNIT,
+  CLUSTER_ORGANIZATION,
+  checkChain,
+  identityFingerprint,
+  isValidChain,
+  MAX_PEM_LENGTH,
+  NOT_VALID_NOW,
+  parseCertificate,
+  renewalHash,
+  requireAnchor,
+} from './protocol/chain.ts';
+import { HsmError } from './protocol/errors.ts';
+
+export interface CertificateSubject {
+  readonly clusterId: string;
+  readonly hsmId: string;
+}
+
+/** Generates a P-256 private key. */
+export const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+
+/** Returns the public key (SPKI, DER) of a private key. */
+export const spkiOfKey = (key: KeyObject): Buffer =>
+  createPublicKey(key).export({ type: 'spki', format: 'der' });
+
+/** Returns a signing function. Messages MUST have a domain-separation prefix: the key also signs TLS handshakes. */
+export const signWith =
+  (key: KeyObject) =>
+  (message: Buffer): Buffer =>
+    sign('sha256', message, key);
+
+/** Returns the PKCS #10 request in PEM. */
+export function signingRequest(key: KeyObject, clusterId: string): string {
+  const certificationRequestInfo = new CertificationRequestInfo({
+    subject: distinguishedName({ CN: clusterId, O: CLUSTER_ORGANIZATION }),
+    subjectPKInfo: AsnConvert.parse(spkiOfKey(key), SubjectPublicKeyInfo),
+  });
+  const request = new CertificationRequest({
+    certificationRequestInfo,
+    signatureAlgorithm: new AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 }),
+    signature: signStructure(certificationRequestInfo, key),
+  });
+  return pemOf('CERTIFICATE REQUEST', request);
+}
+
+/** Returns a certificate in PEM for a key that the cluster has not certified yet. */
+export function selfSigned(key: KeyObject, { clusterId, hsmId }: CertificateSubject): string {
+  const name = distinguishedName({ CN: hsmId, O: clusterId, OU: 'self-signed' });
+  const now = Date.now();
+  return issue(key, name, name, key, new Date(now - DAY_MS), new Date(now + 10 * 365 * DAY_MS));
+}
+
+/** Returns a certificate in PEM. It expires with the cluster's certificate, or with its `renewal`. */
+export function hsmCertificate(
+  key: KeyObject,
+  { clusterId, hsmId }: CertificateSubject,
+  use: CertificateUse,
+  clusterKey: KeyObject,
+  clusterCertificate: string,
+  renewal?: Certification,
+): string {
+  const renewed = renewal && { description: renewalHash(renewal) };
+  const name = distinguishedName({ CN: hsmId, O: clusterId, OU: use, ...renewed });
+  return issueUnder(key, name, clusterKey, clusterCertificate, renewal?.certificate);
+}
+
+/** Returns the certificate in PEM by which a cluster's key names `key` as its successor. */
+export function successorCertificate(
+  key: KeyObject,
+  clusterKey: KeyObject,
+  clusterCertificate: string,
+): string {
+  const name = distinguishedName({ CN: keyFingerprint(key).slice(0, 16), OU: CLUSTER_KEY_UNIT });
+  return issueUnder(key, name, clusterKey, clusterCertificate);
+}
+
+/** Returns the fingerprint of a private key's public key. */
+export const keyFingerprint = (key: KeyObject): string => identityFingerprint(spkiOfKey(key));
+
+function issueUnder(
+  key: KeyObject,
+  name: Name,
+  clusterKey: KeyObject,
+  issuer: string,
+  datesOf = issuer,
+): string {
+  const { subject } = AsnConvert.parse(new X509Certificate(issuer).raw, Certificate).tbsCertificate;
+  const { validFrom, validTo } = new X509Certificate(datesOf);
+  return issue(key, name, subject, clusterKey, new Date(validFrom), new Date(validTo));
+}
+
+/** Throws `refused` unless the certificate matches the cluster's key and the trust anchor has signed it. */
+export function checkClusterCertificate(key: KeyObject, certificate: string, trustAnchor: string): void {
+  const refuse = (message: string): HsmError => new HsmError('refused', message);
+  let cluster: X509Certificate;
+  let anchor: X509Certificate;
+  try {
+    cluster = new X509Certificate(certificate);
+    anchor = new X509Certificate(trustAnchor);
+  } catch {
+    throw refuse('a certificate cannot be read as PEM');
+  }
+  if (!cluster.checkPrivateKey(key))
+    throw refuse("the certificate does not belong to the cluster's signing request");
+  const hsmKey = newKey();
+  const subject = { clusterId: 'cluster', hsmId: 'hsm' };
+  const example = hsmCertificate(hsmKey, subject, 'active', key, certificate);
+  try {
+    checkChain([new X509Certificate(example)], cluster, anchor);
+    requireUsableInTls(certificate, cluster);
+  } catch (error) {
+    throw refuse((error as Error).message);
+  }
+}
+
+/**
+ * Returns the certificates without any text around them. Throws `refused` unless both are valid now, and the CA has
+ * certified the key and the subject of `first`, the certificate with which the cluster was initialized.
+ */
+export function checkRenewal(first: string, given: Certification): Certification {
+  const refuse = (message: string): HsmError => new HsmError('refused', message);
+  try {
+    const [cluster, anchor] = [parseCertificate(given.certificate), parseCertificate(given.trustAnchor)];
+    const { publicKey, subject } = parseCertificate(first);
+    if (!cluster.publicKey.equals(publicKey) || cluster.subject !== subject)
+      throw refuse("the certificate does not have the key and the subject of the cluster's certificate");
+    requireAnchor(cluster, anchor);
+    requireUsableInTls(first, cluster);
+    if (!isValidChain([], cluster, anchor, Date.now())) throw refuse(NOT_VALID_NOW);
+    const [certificate, trustAnchor] = [cluster.toString(), anchor.toString()];
+    if (Math.max(certificate.length, trustAnchor.length) > MAX_PEM_LENGTH)
+      throw refuse(`a certificate has more than ${MAX_PEM_LENGTH} characters`);
+    return { certificate, trustAnchor };
+  } catch (error) {
+    throw refuse((error as Error).message);
+  }
+}
+
+/**
+ * Throws unless a client would find `cluster` in a handshake, as the issuer of the certificates that were issued under
+ * `first`. Otherwise no client could connect again, not even to replace it.
+ */
+function requireUsableInTls(first: string, cluster: X509Certificate): void {
+  const key = newKey();
+  // Neither check verifies the signature, so the example can sign itself.
+  const example = hsmCertificate(key, { clusterId: 'cluster', hsmId: 'hsm' }, 'active', key, first);
+  if (!new X509Certificate(example).checkIssued(cluster))
+    throw new Error(
+      'the certificate cannot issue those of HSMs: leave out its key usage, or add keyCertSign',
+    );
+  const pem = key.export({ type: 'pkcs8', format: 'pem' });
+  createSecureContext({ key: pem, cert: example + cluster.toString(), minVersion: 'TLSv1.3' });
+}
+
+function issue(
+  key: KeyObject,
+  subject: Name,
+  issuer: Name,
+  issuerKey: KeyObject,
+  from: Date,
+  to: Date,
+): string {
+  return issueCertificate({ spki: spkiOfKey(key), subject, issuer, issuerKey, from, to });
+}

@@ -1,0 +1,69 @@
+/** The host's end of the link with an HSM (protocol/host-messages.ts). */
+import type { Socket } from 'node:net';
+import type { FieldType } from '../../../base/wire/codec.ts';
+import { routesOf } from '../../../base/wire/link.ts';
+import { toHost, toHsm } from '../protocol/host-messages.ts';
+import { HsmLink } from '../protocol/link.ts';
+
+type ToHsmMessages = typeof toHsm;
+export type HostMessageName = keyof ToHsmMessages;
+export type HostRequest<N extends HostMessageName> = FieldType<ToHsmMessages[N]['request']>;
+export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['reply']>;
+export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;
+
+export interface HostLinkEvents {
+  /** MUST resolve only when the mark is durable. */
+  mark(mark: RollbackMark): Promise<void>;
+  /** Called when the HSM changes state. `state` indexes hsmStates. */
+  changed(state: number): void;
+  /** Sends the HSM a socket to the broker of its device. Rejects with HsmError `device`. */
+  broker(): Promise<void>;
+  /** Called when a handler throws anything but an HsmError. The HSM gets no details. */
+  failed(error: unknown): void;
+  closed(): void;
+}
+
+/** Sends the host's requests to one HSM, and passes the HSM's requests to `events`. */
+export class HostLink {
+  readonly #link: HsmLink<ToHsmMessages>;
+
+  constructor(socket: Socket, events: HostLinkEvents) {
+    const routes = routesOf(toHost, {
+      async mark(mark) {
+        await events.mark({ ...mark, tag: Buffer.from(mark.tag) });
+        return {};
+      },
+      changed({ state }) {
+        events.changed(state);
+        return {};
+      },
+      async broker() {
+        await events.broker();
+        return {};
+      },
+    });
+    this.#link = new HsmLink(socket, toHsm, {
+      routes,
+      pauseWhenBlocked: true,
+      failed: (error) => events.failed(error),
+      closed: () => events.closed(),
+    });
+  }
+
+  /** Rejects with HsmError. */
+  call<N extends HostMessageName>(
+    name: N,
+    request: HostRequest<N>,
+    deadlineMs?: number,
+  ): Promise<HostReply<N>> {
+    return this.#link.call(name, request, deadlineMs) as Promise<HostReply<N>>;
+  }
+
+  get closed(): boolean {
+    return this.#link.closed;
+  }
+
+  close(): void {
+    this.#link.close();
+  }
+}

@@ -1,0 +1,233 @@
+/**
+ * The audit log file. Its hash chain is verified at startup, and each entry is durable before the request is answered.
+ * Signatures are left to external readers, because verifying them here would take minutes. The chain suffices: an
+ * attacker who edits the file cannot make it end in the hash recorded in the store.
+ */
+import { createHash, hash } from 'node:crypto';
+import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
+import {
+  type AuditEntry,
+  auditLine,
+  FIRST_PREVIOUS,
+  needsNoKey,
+  type Opcode,
+  readAuditLine,
+} from '../protocol/audit.ts';
+import { DISK_FULL, HsmError } from '../protocol/errors.ts';
+import { StoreFile } from './file.ts';
+import type { AuditHead } from './store.ts';
+
+export type AuditFacts = Pick<AuditEntry, 'user' | 'key' | 'details'> & { readonly result?: string };
+
+const NEWLINE = 0x0a;
+const CHUNK = 1024 * 1024;
+const MAX_LINES = 500;
+const MAX_READ = 512 * 1024;
+/** The offset of every 64th line is kept in memory as a sparse index. */
+const STEP = 64;
+/** Each purpose may add 1 MiB a day to the files if the disk is nearly full, or the account is at its limit. */
+const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
+/** The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other changes. */
+const MAX_GROWTH = RATION.burst / 4;
+/** These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the former. */
+const REWRITING: readonly Opcode[] = [
+  'REPLACE_UNLOCK_CODE',
+  'REPLACE_CLUSTER_KEY',
+  'RENEW_CERTIFICATE',
+  'SET_MODE',
+];
+
+/**
+ * Each purpose has a ration of its own, so that neither new keys nor a stranger's wrong passwords can keep users from
+ * logging in and revoking, or the server from making a backup.
+ */
+type Purpose = 'change' | 'revocation' | 'login' | 'count' | 'backup' | 'failure';
+/** Any other opcode is a change. */
+const PURPOSES: Partial<Record<Opcode, Purpose>> = {
+  DELETE_USER: 'revocation',
+  CHANGE_PASSWORD: 'revocation',
+  DISCARD_PASSWORD: 'revocation',
+  REMOVE_MEMBER: 'revocation',
+  CONFIRM_UNLOCK_CODE: 'revocation',
+  DELETE_KEY: 'revocation',
+  UNSHARE_KEY: 'revocation',
+  LOGIN: 'login',
+  LOGOUT: 'login',
+  KEY_USES: 'count',
+  BACKUP: 'backup',
+};
+
+const rationSpent = (): HsmError =>
+  new HsmError(
+    'full',
+    `${DISK_FULL}: the account is at its storage limit, or only the reserve is left. Free some space`,
+  );
+
+/** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
+export class AuditLog {
+  readonly file: StoreFile;
+  /** SHA-256 of the whole file. */
+  readonly #digest = createHash('sha256');
+  readonly #offsets: number[] = [];
+  readonly #uses = new Map<string, number>();
+  readonly #rations = new Map<Purpose, TokenBucket>();
+  /** The keys' file grows after the entry of a change, so the purpose of the last one pays for that. */
+  #payer: Purpose = 'change';
+  /** Pays for the whole growth of the keys' file. Its debt refuses only further rewrites. */
+  readonly #rewrites = new TokenBucket(RATION);
+  /** Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was spent. */
+  #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
+  #lines = 0;
+  #end = 0;
+  #previous = FIRST_PREVIOUS;
+  #boot = 0;
+  #hasStart = false;
+  #sign: ((signed: Buffer) => Buffer) | undefined;
+
+  /** Throws `tampered` if the hash chain is broken. */
+  constructor(fd: number) {
+    this.file = new StoreFile(fd);
+    for (const line of linesOf(this.file)) this.#replay(line);
+    // A torn write was never acknowledged.
+    if (this.#end < this.file.size) this.file.truncate(this.#end);
+    this.#boot += 1;
+  }
+
+  /** The number of times the HSM has started, including this one. */
+  get boot(): number {
+    return this.#boot;
+  }
+
+  get head(): AuditHead {
+    return { sequence: this.#lines, hash: this.#previous };
+  }
+
+  /** Writes the START entry, unless this run already has one. Throws `full`. */
+  begin(): void {
+    if (!this.#hasStart) this.write('START');
+    this.#hasStart = true;
+  }
+
+  /** Uses of a key that earlier starts recorded. */
+  usesBefore(handle: string): number {
+    return this.#uses.get(handle) ?? 0;
+  }
+
+  /** Sets the key that signs the following entries; undefined if the HSM has none in memory. */
+  signWith(sign: ((signed: Buffer) => Buffer) | undefined): void {
+    this.#sign = sign;
+  }
+
+  /**
+   * Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. The growth of
+   * the file of `keys` counts as well, because a change with one short entry can append all keys to it again.
+   */
+  setRationed(isRationed: boolean, keys: Pick<StoreFile, 'size'>): void {
+    this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
+  }
+
+  /**
+   * Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. No ration
+   * applies if `isRare`, which means that a client cannot cause many such entries.
+   */
+  write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}, isRare = needsNoKey(opcode)): number {
+    if (this.#sign === undefined && !needsNoKey(opcode))
+      throw new HsmError('state', 'the HSM has no key to sign its audit log with');
+    const sequence = this.#lines + 1;
+    const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
+    const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
+    if (!isRare) this.#spendRation(opcode, result, line.length);
+    this.file.write(this.#end, line);
+    this.#count(line.subarray(0, -1));
+    return sequence;
+  }
+
+  /** Like `write`, but ignores HsmErrors such as a full disk. Use it for events that cannot be refused. */
+  note(opcode: Opcode, facts: AuditFacts): void {
+    try {
+      this.write(opcode, facts);
+    } catch (error) {
+      if (!(error instanceof HsmError)) throw error;
+    }
+  }
+
+  /** Whether the log contains the entry that the superblock records as its end. */
+  has({ sequence, hash: known }: AuditHead): boolean {
+    if (sequence === 0) return true;
+    const line = this.read(sequence, 1)[0];
+    return line !== undefined && hash('sha256', line) === known;
+  }
+
+  /** Whether the file still has everything that was written. */
+  get isWhole(): boolean {
+    const digest = createHash('sha256');
+    for (let at = 0; at < this.#end; at += MAX_READ)
+      digest.update(this.file.read(at, Math.min(MAX_READ, this.#end - at)));
+    return !this.file.isGone && digest.digest().equals(this.#digest.copy().digest());
+  }
+
+  /** Lines from entry `first` on. */
+  read(first: number, limit: number): readonly string[] {
+    const skip = (Math.max(first, 1) - 1) % STEP;
+    const start = this.#offsets[(Math.max(first, 1) - 1 - skip) / STEP];
+    if (start === undefined || limit === 0) return [];
+    const text = this.file.read(start, Math.min(this.#end - start, MAX_READ));
+    const lines = text.toString('utf8', 0, text.lastIndexOf(NEWLINE)).split('\n');
+    return lines.slice(skip, skip + Math.min(limit, MAX_LINES));
+  }
+
+  #spendRation(opcode: Opcode, result: string, bytes: number): void {
+    if (this.#rationed === undefined) return;
+    const now = performance.now();
+    const purpose = result === 'ok' ? (PURPOSES[opcode] ?? 'change') : 'failure';
+    if (this.#rationOf(purpose).waitMs(now) > 0) throw rationSpent();
+    this.#rationOf(purpose).spend(bytes, now);
+    const { keys, counted } = this.#rationed;
+    this.#rationed.counted = keys.size;
+    const growth = Math.max(0, keys.size - counted);
+    this.#rationOf(this.#payer).spend(Math.min(growth, MAX_GROWTH), now);
+    this.#rewrites.spend(growth, now);
+    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw rationSpent();
+    if (purpose === 'change' || purpose === 'revocation') this.#payer = purpose;
+  }
+
+  #rationOf(purpose: Purpose): TokenBucket {
+    return this.#rations.getOrInsertComputed(purpose, () => new TokenBucket(RATION));
+  }
+
+  #replay(line: Buffer): void {
+    const entry = readAuditLine(line.toString());
+    if (entry === undefined || entry.sequence !== this.#lines + 1 || entry.previous !== this.#previous)
+      throw new HsmError('tampered', `the audit log was altered (entry ${this.#lines + 1})`);
+    this.#count(line);
+    this.#boot = entry.boot;
+    if (entry.opcode === 'KEY_USES' && entry.key !== undefined)
+      this.#uses.set(entry.key, Number(entry.details?.total ?? 0));
+  }
+
+  #count(line: Buffer): void {
+    if (this.#lines % STEP === 0) this.#offsets.push(this.#end);
+    this.#lines += 1;
+    this.#end += line.length + 1;
+    this.#digest.update(line).update('\n');
+    this.#previous = hash('sha256', line);
+  }
+}
+
+/** Every whole line, without its newline. The log grows for years, so it is read in parts. Throws `tampered`. */
+function* linesOf(file: StoreFile): Generator<Buffer> {
+  let rest: Buffer = Buffer.alloc(0);
+  for (let offset = 0; ; ) {
+    const chunk = file.read(offset, CHUNK);
+    if (chunk.length === 0) return;
+    offset += chunk.length;
+    const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    let start = 0;
+    for (let end = bytes.indexOf(NEWLINE); end !== -1; end = bytes.indexOf(NEWLINE, start)) {
+      yield bytes.subarray(start, end);
+      start = end + 1;
+    }
+    rest = bytes.subarray(start);
+    if (rest.length > CHUNK) throw new HsmError('tampered', 'the audit log has a line that is too long');
+  }
+}

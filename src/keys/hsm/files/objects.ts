@@ -1,0 +1,195 @@
+/**
+ * The objects in a store. Kinds below 128 are replicated to every member (docs/internals/formats/hsm-protocol.md, "Members"); the
+ * others are local. Secrets are held as KeyObjects, and serialized only for the store, a member or a backup.
+ */
+import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
+import {
+  bytes,
+  type Field,
+  type FieldType,
+  FrameError,
+  flag,
+  list,
+  type OptionalField,
+  Reader,
+  struct,
+  text,
+  u8,
+  u32,
+  u64,
+  Writer,
+} from '../../../base/wire/codec.ts';
+import { template } from '../protocol/attributes.ts';
+
+const privateKey: Field<KeyObject> = {
+  write(writer, key) {
+    const der = key.export({ type: 'pkcs8', format: 'der' });
+    bytes.write(writer, der);
+    der.fill(0);
+  },
+  read(reader) {
+    const der = Buffer.from(bytes.read(reader));
+    const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+    der.fill(0);
+    return key;
+  },
+};
+
+/** A key that a device holds under this label. */
+export interface DeviceKey {
+  readonly type: 'device';
+  readonly label: string;
+}
+/** Certificates and data objects have no material. Their content is an attribute. */
+export type Material = KeyObject | DeviceKey | { readonly type: 'none' };
+
+/** The index is stored. */
+const materialTypes: readonly Material['type'][] = ['public', 'secret', 'device', 'private', 'none'];
+
+const material: Field<Material> = {
+  write(writer, key) {
+    u8.write(writer, materialTypes.indexOf(key.type));
+    if (key.type === 'none') return;
+    if (key.type === 'device') return text.write(writer, key.label);
+    if (key.type === 'private') return privateKey.write(writer, key);
+    const raw = key.type === 'secret' ? key.export() : key.export({ type: 'spki', format: 'der' });
+    bytes.write(writer, raw);
+    raw.fill(0);
+  },
+  read(reader) {
+    const type = materialTypes[u8.read(reader)];
+    if (type === undefined) throw new FrameError('an unknown type of material');
+    if (type === 'none') return { type };
+    if (type === 'device') return { type, label: text.read(reader) };
+    if (type === 'private') return privateKey.read(reader);
+    const raw = Buffer.from(bytes.read(reader));
+    const key =
+      type === 'secret' ? createSecretKey(raw) : createPublicKey({ key: raw, format: 'der', type: 'spki' });
+    raw.fill(0);
+    return key;
+  },
+};
+
+/**
+ * `original`: in a copy, the handle of the first object of its lineage. The quorums are reserved for the number of
+ * approvals that managing and using the key needs; this version writes 0, and refuses a key with other values.
+ */
+const extensionFields = struct({
+  attributes: template,
+  original: text,
+  managementQuorum: u8,
+  usageQuorum: u8,
+});
+
+/** The end of a record. It has no presence flag, so it costs nothing in a record without it. */
+const trailing = <T>(field: Field<T>): OptionalField<T> => ({
+  optional: true,
+  write(writer, value) {
+    if (value !== undefined) field.write(writer, value);
+  },
+  read: (reader) => (reader.isAtEnd ? undefined : field.read(reader)),
+});
+const extension = trailing(extensionFields);
+
+/**
+ * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the identities
+ * (fingerprints) of the HSMs that were connected at the last one, which may still have certificates from the former key.
+ */
+const succession = trailing(struct({ certificates: text, members: list(text) }));
+/** The certificates that have replaced the first ones. An object with them MUST have a succession, even an empty one. */
+const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
+
+/** The numbers are part of the format. */
+export const kinds = {
+  /**
+   * One object with id `cluster`. Certificates are empty until initialization, the unlock key (X25519) until
+   * activation. The former unlock key stays valid until a client has confirmed that it has the present code.
+   */
+  cluster: {
+    number: 1,
+    value: struct({
+      key: privateKey,
+      csr: text,
+      certificate: text,
+      trustAnchor: text,
+      unlockKey: bytes,
+      formerUnlockKey: bytes,
+      mode: u8,
+      tamperAnswer: u8,
+      succession,
+      renewal,
+    }),
+  },
+  /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */
+  member: { number: 2, value: struct({ identity: bytes, approvedBy: text, approved: u64, receipt: bytes }) },
+  /** Keyed by name. `version` changes with every new password. */
+  user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
+  /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
+  lock: { number: 4, value: struct({ version: text }) },
+  /** Keyed by handle. Never changed, so that no concurrent change can bring a deleted key back. */
+  key: {
+    number: 5,
+    value: struct({
+      label: text,
+      owner: text,
+      usage: u8,
+      origin: u8,
+      extractable: flag,
+      neverExtractable: flag,
+      created: u64,
+      lineage: text,
+      checkValue: bytes,
+      material,
+      extension,
+    }),
+  },
+  /** Keyed by `<handle>/<user>`. */
+  share: { number: 6, value: struct({}) },
+  /** Keyed by `<handle>/<hash of the wrapped bytes>`. Only keys/receipt-quota.ts removes one. */
+  export: { number: 7, value: struct({ receipt: bytes }) },
+  /** One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was refused. */
+  device: { number: 8, value: struct({ name: text, pin: text }) },
+  /** Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's creation. */
+  attribute: { number: 9, value: struct({ value: bytes }) },
+  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/earlier-rules.ts). No longer written. */
+  restriction: { number: 10, value: struct({}) },
+  /** Not replicated: one object with id `identity`. */
+  identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
+  /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */
+  attempts: { number: 129, value: struct({ count: u32, version: text }) },
+  /** Not replicated, keyed by offset in the log: the record there may be overwritten. */
+  erased: { number: 130, value: struct({}) },
+  /** Not replicated: one object with id `held`, which records the clock and the replication positions. */
+  sequences: {
+    number: 131,
+    value: struct({ clock: u64, held: list(struct({ origin: text, sequence: u64 })) }),
+  },
+} as const;
+
+export type KindName = keyof typeof kinds;
+export type ValueOf<K extends KindName> = FieldType<(typeof kinds)[K]['value']>;
+export type Key = ValueOf<'key'>;
+/** Kinds from this number on are not replicated. */
+export const OWN_KINDS = 128;
+
+const byNumber = new Map<number, KindName>(
+  (Object.keys(kinds) as KindName[]).map((name) => [kinds[name].number, name]),
+);
+/** Returns the name of a kind, or undefined for an unknown number. */
+export const kindOf = (number: number): KindName | undefined => byNumber.get(number);
+
+/** Serializes an object. The result may contain key material in the clear. */
+export function encodeValue<K extends KindName>(kind: K, value: ValueOf<K>): Buffer {
+  const writer = new Writer();
+  (kinds[kind].value as Field<unknown>).write(writer, value);
+  return writer.take();
+}
+
+/** Parses the result of `encodeValue`. Throws FrameError, or an error from node:crypto for an invalid key. */
+export function decodeValue<K extends KindName>(kind: K, content: Uint8Array): ValueOf<K> {
+  // Copy the bytes: the value outlives the frame that it came in.
+  const reader = new Reader(Buffer.from(content));
+  const value = (kinds[kind].value as Field<unknown>).read(reader) as ValueOf<K>;
+  reader.end();
+  return value;
+}

@@ -1,0 +1,86 @@
+/** Opens the store, and checks that nothing was altered and that it is not older than the host's rollback mark. */
+import type { KeyObject } from 'node:crypto';
+import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
+import type { SealedBackup } from '../backup/backup.ts';
+import { isHeaderAuthentic } from '../backup/header.ts';
+import type { RollbackMark } from '../client/host-link.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { openWithHost, type Wrap, wrapKinds } from '../unlock/wraps.ts';
+import type { UnlockedHsm } from '../unlocked-hsm.ts';
+import type { AuditLog } from './audit-log.ts';
+import type { HsmStore } from './store.ts';
+import { formatSuperblock, isAuthentic, type Superblock } from './superblock.ts';
+import { Vault } from './vault.ts';
+
+/** The vault on success. Otherwise `altered` names the damaged part, or `older` reports a rollback. */
+export type Opened = { readonly vault: Vault } | { readonly altered: string } | { readonly older: true };
+
+/** Reads the store with its storage key. Never throws for damaged files. */
+export function openStore(
+  hsmId: string,
+  store: HsmStore,
+  storageKey: KeyObject,
+  audit: AuditLog,
+  mark: Pick<RollbackMark, 'records' | 'tag'>,
+  log: Log,
+): Opened {
+  const vault = new Vault(hsmId, store);
+  let forked = false;
+  try {
+    const records = store.open(storageKey, (number, tag) => {
+      if (number === mark.records && !tag.equals(mark.tag)) forked = true;
+    });
+    vault.replay(records);
+  } catch (error) {
+    if (!(error instanceof HsmError)) log('store-refused', errorOrigin(error));
+    return { altered: 'the log' };
+  }
+  if (store.facts === undefined || !audit.has(store.facts.audit)) return { altered: 'the audit log' };
+  if (forked || store.log.end.records < mark.records) return { older: true };
+  return { vault };
+}
+
+type OpenState = 'uninitialized' | 'initialized' | 'behind' | 'active';
+
+/** The state of an HSM whose store was opened. `others`: the last changes of the other members. */
+export function stateAfterOpening(
+  hsm: UnlockedHsm,
+  others: Parameters<UnlockedHsm['isBehind']>[0],
+): OpenState {
+  const { certificate, unlockKey } = hsm.cluster;
+  if (certificate === '') return 'uninitialized';
+  if (unlockKey.length === 0) return 'initialized';
+  return hsm.isBehind(others) ? 'behind' : 'active';
+}
+
+/** Unwraps a key with the host secret. Returns undefined if that opens none of the wraps. */
+export function openWithHostSecret(wraps: readonly Wrap[], hostSecret: KeyObject): KeyObject | undefined {
+  for (const wrap of wraps) {
+    const key = wrapKinds[wrap.kind] === 'host-secret' ? openWithHost(hostSecret, wrap) : undefined;
+    if (key !== undefined) return key;
+  }
+  return undefined;
+}
+
+/**
+ * Returns the bytes that a client needs to unlock the HSM: the header of the backup being restored, or else the
+ * superblock. Throws `state` if there is neither.
+ */
+export function lockedParts(backup: SealedBackup | undefined, facts: Superblock | undefined): Buffer {
+  if (backup !== undefined) return backup.aad;
+  if (facts === undefined) throw new HsmError('state', 'the HSM has no store yet');
+  return formatSuperblock(facts);
+}
+
+/**
+ * Whether the key belongs to the backup being restored, or else to the store. Unauthenticated clients can trigger this
+ * check, so it costs only one MAC.
+ */
+export function isKeyOf(
+  backup: SealedBackup | undefined,
+  facts: Superblock | undefined,
+  key: KeyObject,
+): boolean {
+  if (backup === undefined) return facts !== undefined && isAuthentic(facts, key);
+  return isHeaderAuthentic(backup.header, key);
+}

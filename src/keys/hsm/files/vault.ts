@@ -1,0 +1,321 @@
+/**
+ * The objects of an open store in memory, each with its last change and the position of its record. Replication and
+ * rollback marks are left to the caller (UnlockedHsm.commit).
+ */
+import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { change } from '../protocol/peer-messages.ts';
+import type { LogRecord, RecordRef } from './log.ts';
+import {
+  decodeValue,
+  encodeValue,
+  type KindName,
+  kindOf,
+  kinds,
+  OWN_KINDS,
+  type ValueOf,
+} from './objects.ts';
+import type { Facts, HsmStore } from './store.ts';
+
+const changeForm = struct(change);
+const changesForm = list(changeForm);
+export type Change = FieldType<typeof changeForm>;
+
+/** The last change of one object. */
+interface StoredObject {
+  readonly kind: KindName;
+  readonly meta: Omit<Change, 'content'>;
+  /** Undefined if the object was removed. */
+  readonly value: unknown;
+  ref: RecordRef | undefined;
+}
+
+const NOTHING = Buffer.alloc(0);
+
+/** Holds the objects by kind and id. Except for drafts, a change is written to the log before it is applied. */
+export class Vault {
+  readonly hsmId: string;
+  readonly store: HsmStore;
+  readonly #objects = new Map<KindName, Map<string, StoredObject>>();
+  readonly #sequences = new Map<string, number>();
+  /** Records of deleted keys and replaced PINs, which are still to be overwritten. */
+  readonly #toErase: RecordRef[] = [];
+  /** Whether one of those records may be the only trace of its origin's position. */
+  #mustSaveSequences = false;
+  #clock = 0;
+  /** Called after each change of an object. */
+  changed: (kind: KindName, id: string) => void = () => undefined;
+
+  constructor(hsmId: string, store: HsmStore) {
+    this.hsmId = hsmId;
+    this.store = store;
+    for (const kind of Object.keys(kinds) as KindName[]) this.#objects.set(kind, new Map());
+  }
+
+  /** Applies the records of the log. Throws `tampered`. */
+  replay(records: readonly LogRecord[]): void {
+    const overwritten: number[] = [];
+    for (const { ref, content } of records) {
+      if (content === undefined) overwritten.push(ref.offset);
+      else this.#apply(decodeChange(content), ref);
+      content?.fill(0);
+    }
+    if (!overwritten.every((offset) => this.get('erased', String(offset)) !== undefined))
+      throw new HsmError('tampered', 'records of the log were overwritten');
+    this.#loadSequences();
+    this.#erase();
+  }
+
+  get<K extends KindName>(kind: K, id: string): ValueOf<K> | undefined {
+    return this.#objectsOf(kind).get(id)?.value as ValueOf<K> | undefined;
+  }
+
+  /** All objects of a kind that are not removed. */
+  *entries<K extends KindName>(kind: K): Generator<readonly [string, ValueOf<K>]> {
+    for (const [id, { value }] of this.#objectsOf(kind))
+      if (value !== undefined) yield [id, value as ValueOf<K>];
+  }
+
+  count(kind: KindName): number {
+    let count = 0;
+    for (const { value } of this.#objectsOf(kind).values()) if (value !== undefined) count += 1;
+    return count;
+  }
+
+  /** The ids of the removed objects of a kind. A backup does not have them. */
+  removed(kind: KindName): readonly string[] {
+    return [...this.#objectsOf(kind)].flatMap(([id, { value }]) => (value === undefined ? id : []));
+  }
+
+  /** The last change of an HSM that is stored here. */
+  sequence(origin: string): number {
+    return this.#sequences.get(origin) ?? 0;
+  }
+
+  get sequences(): readonly { readonly origin: string; readonly sequence: number }[] {
+    return [...this.#sequences].map(([origin, sequence]) => ({ origin, sequence }));
+  }
+
+  /** The number of deleted keys whose records are not overwritten yet, because the disk is full. */
+  get unerased(): number {
+    return this.#toErase.length;
+  }
+
+  put<K extends KindName>(kind: K, id: string, value: ValueOf<K>): void {
+    this.#appendLocal(kind, id, encodeValue(kind, value), false);
+  }
+
+  remove(kind: KindName, id: string): void {
+    this.#appendLocal(kind, id, NOTHING, true);
+  }
+
+  /** Applies a change of another member. Throws `refused`, `full`. */
+  receive(received: Change): void {
+    const kind = kindOf(received.kind);
+    if (kind === undefined || received.kind >= OWN_KINDS)
+      throw new HsmError('refused', 'a change has an unknown kind');
+    if (received.sequence <= this.sequence(received.origin)) return;
+    const isNewer = wins(received, this.#objectsOf(kind).get(received.id)?.meta);
+    // Store a superseded change without its content, which may be a key that has since been deleted.
+    this.#append(isNewer ? received : { ...received, clock: 0, removed: true, content: NOTHING });
+  }
+
+  /** The changes that another member does not have, in the order in which they were made. */
+  changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[] {
+    return this.#changes(({ origin, sequence }) => sequence > (held.get(origin) ?? 0));
+  }
+
+  /** Changes that this HSM made after `sequence`, unless a newer change replaced them. */
+  madeSince(sequence: number): readonly Change[] {
+    return this.#changes((meta) => meta.origin === this.hsmId && meta.sequence > sequence);
+  }
+
+  /** Advances the replication positions to a peer's, skipping changes that were superseded and so never sent. */
+  advanceSequences(held: readonly { readonly origin: string; readonly sequence: number }[]): void {
+    const news = held.filter(({ origin, sequence }) => sequence > this.sequence(origin));
+    if (news.length === 0) return;
+    for (const { origin, sequence } of news) this.#advanceSequence(origin, sequence);
+    try {
+      this.put('sequences', 'held', { clock: this.#clock, held: this.sequences });
+    } catch (error) {
+      // If the disk is full, the next start asks the members again.
+      if (!(error instanceof HsmError && error.code === 'full')) throw error;
+    }
+  }
+
+  #changes(wanted: (meta: StoredObject['meta']) => boolean): readonly Change[] {
+    const out: Change[] = [];
+    for (const map of this.#objects.values()) {
+      for (const { kind, meta, value } of map.values()) {
+        if (meta.kind >= OWN_KINDS || !wanted(meta)) continue;
+        out.push({ ...meta, content: value === undefined ? NOTHING : encodeValue(kind, value as never) });
+      }
+    }
+    return out.sort((a, b) => a.sequence - b.sequence);
+  }
+
+  /**
+   * Changes an object in memory only, to be stored by the next `rewrite`. Used when creating a store or replacing its
+   * storage key.
+   */
+  draft<K extends KindName>(kind: K, id: string, value: ValueOf<K>): void {
+    const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
+    this.#apply(this.#changeOf(kind, id, encodeValue(kind, value), false, origin), undefined);
+  }
+  draftRemoval(kind: 'user' | 'member', id: string): void {
+    this.#apply(this.#changeOf(kind, id, NOTHING, true, this.hsmId), undefined);
+  }
+  draftReceived(received: Change): void {
+    this.#apply(received, undefined);
+  }
+
+  /** Stores all objects under a new storage key (Store.rewrite). */
+  rewrite(facts: Omit<Facts, 'wraps'>, wrapsOf: Parameters<HsmStore['rewrite']>[1]): void {
+    this.#objectsOf('erased').clear();
+    this.draft('sequences', 'held', { clock: this.#clock, held: this.sequences });
+    this.#toErase.length = 0;
+    const all = [...this.#objects.values()].flatMap((map) => [...map.values()]);
+    const contents = all.map(({ kind, meta, value }) =>
+      encodeChange({ ...meta, content: value === undefined ? NOTHING : encodeValue(kind, value as never) }),
+    );
+    const refs = this.store.rewrite(facts, wrapsOf, contents);
+    for (const [index, held] of all.entries()) held.ref = refs[index];
+    for (const content of contents) content.fill(0);
+  }
+
+  #appendLocal(kind: KindName, id: string, content: Buffer, removed: boolean): void {
+    const own = kinds[kind].number >= OWN_KINDS;
+    this.#append(this.#changeOf(kind, id, content, removed, own ? '' : this.hsmId));
+  }
+
+  #changeOf(kind: KindName, id: string, content: Buffer, removed: boolean, origin: string): Change {
+    const sequence = origin === '' ? 0 : this.sequence(origin) + 1;
+    return { kind: kinds[kind].number, id, origin, sequence, clock: this.#clock + 1, removed, content };
+  }
+
+  #append(made: Change): void {
+    this.#write(made);
+    this.#erase();
+  }
+
+  #write(made: Change): void {
+    // Read the value first: a record that cannot be read would look like tampering at the next start.
+    const value = readValue(made);
+    const encoded = encodeChange(made);
+    const ref = this.store.append(encoded);
+    encoded.fill(0);
+    if (this.#observe(made)) this.#setObject(made, value, ref);
+  }
+
+  /**
+   * Records which record will be overwritten, then overwrites it; after an interruption the next start repeats both.
+   * If the disk is full, the deletion is still valid, and a later change or the next start erases the key.
+   */
+  #erase(): void {
+    try {
+      if (this.#mustSaveSequences) {
+        const held = encodeValue('sequences', { clock: this.#clock, held: this.sequences });
+        this.#write(this.#changeOf('sequences', 'held', held, false, ''));
+        this.#mustSaveSequences = false;
+      }
+      for (let ref = this.#toErase[0]; ref !== undefined; ref = this.#toErase[0]) {
+        const erased = encodeValue('erased', {});
+        this.#write(this.#changeOf('erased', String(ref.offset), erased, false, ''));
+        this.store.log.overwrite(ref);
+        this.#toErase.shift();
+      }
+    } catch {
+      // `unerased` reports it.
+    }
+  }
+
+  /** Loads the stored replication positions. The records alone do not give them: superseded changes are missing. */
+  #loadSequences(): void {
+    const { clock = 0, held = [] } = this.get('sequences', 'held') ?? {};
+    this.#clock = Math.max(this.#clock, clock);
+    for (const { origin, sequence } of held) this.#advanceSequence(origin, sequence);
+  }
+
+  #advanceSequence(origin: string, sequence: number): void {
+    if (origin !== '') this.#sequences.set(origin, Math.max(sequence, this.sequence(origin)));
+  }
+
+  #apply(made: Change, ref: RecordRef | undefined): void {
+    if (this.#observe(made)) this.#setObject(made, readValue(made), ref);
+  }
+
+  /** Advances the clock and the origin's position. Returns whether the change supersedes the object's last one. */
+  #observe(meta: StoredObject['meta']): boolean {
+    this.#advanceSequence(meta.origin, meta.sequence);
+    this.#clock = Math.max(this.#clock, meta.clock);
+    return wins(meta, this.#objectsOf(knownKind(meta.kind)).get(meta.id)?.meta);
+  }
+
+  #setObject({ content: _, ...meta }: Change, value: unknown, ref: RecordRef | undefined): void {
+    const kind = knownKind(meta.kind);
+    const map = this.#objectsOf(kind);
+    const before = map.get(meta.id);
+    map.set(meta.id, { kind, meta, value, ref });
+    if ((kind === 'key' || kind === 'device') && before?.ref !== undefined && before.value !== undefined) {
+      this.#toErase.push(before.ref);
+      this.#mustSaveSequences ||= before.meta.origin !== meta.origin;
+    }
+    this.changed(kind, meta.id);
+  }
+
+  #objectsOf(kind: KindName): Map<string, StoredObject> {
+    return this.#objects.get(kind) as Map<string, StoredObject>;
+  }
+}
+
+function knownKind(number: number): KindName {
+  const kind = kindOf(number);
+  if (kind === undefined) throw new HsmError('tampered', 'a record has an unknown kind');
+  return kind;
+}
+
+/** Decodes the value of a change; undefined for a removal. Throws `refused` if it is malformed. */
+function readValue({ kind, removed, content }: Change): unknown {
+  if (removed) return undefined;
+  try {
+    return decodeValue(knownKind(kind), content);
+  } catch {
+    throw new HsmError('refused', 'a change that cannot be read');
+  }
+}
+
+/** The last writer wins. Ties go to a removal, then to the greater HSM id, so that all members agree. */
+function wins(next: Omit<Change, 'content'>, before: Omit<Change, 'content'> | undefined): boolean {
+  if (before === undefined) return true;
+  if (next.clock !== before.clock) return next.clock > before.clock;
+  if (next.removed !== before.removed) return next.removed;
+  return next.origin === before.origin ? next.sequence >= before.sequence : next.origin > before.origin;
+}
+
+/** Returns the plaintext of a log record. It may contain key material, so the caller erases it. */
+function encodeChange(made: Change): Buffer {
+  const writer = new Writer();
+  changeForm.write(writer, made);
+  return writer.take();
+}
+
+function decodeChange(content: Buffer): Change {
+  const reader = new Reader(content);
+  const made = changeForm.read(reader);
+  reader.end();
+  return { ...made, content: Buffer.from(made.content) };
+}
+
+/** Encodes the changes of a backup. */
+export function encodeChanges(made: readonly Change[]): Buffer {
+  const writer = new Writer();
+  changesForm.write(writer, made);
+  return writer.take();
+}
+/** Parses the result of `encodeChanges`. Throws FrameError if it is malformed. */
+export function decodeChanges(content: Buffer): readonly Change[] {
+  const reader = new Reader(content);
+  const made = changesForm.read(reader);
+  reader.end();
+  return made;
+}

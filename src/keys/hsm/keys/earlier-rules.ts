@@ -1,0 +1,88 @@
+/**
+ * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes
+ * them any more. They are converted when a key is read, so members and backups of both versions agree without a
+ * migration. This cannot be in `convert/`, because only an unlocked HSM can read its store.
+ */
+import { createHash, type KeyObject } from 'node:crypto';
+import { TEMPORARY_KEY_SIZE } from '../../algorithms/key-wrap.ts';
+import type { Key } from '../files/objects.ts';
+import type { Vault } from '../files/vault.ts';
+import { type Attributes, attributesOf, isSet, nested, toTemplate } from '../objects/attributes.ts';
+import { publicKeyOf } from '../objects/material.ts';
+import type { HsmObject } from '../objects/object.ts';
+import { encodeTemplate } from '../protocol/attributes.ts';
+import { keyUsages } from '../protocol/values.ts';
+
+/** The strictest comes first, and implies the others. */
+const protections = [
+  ['not-extractable', { EXTRACTABLE: false }],
+  ['wrap-with-trusted', { WRAP_WITH_TRUSTED: true }],
+  ['sensitive', { SENSITIVE: true }],
+] as const;
+const ruleNames = [...keyUsages, 'rsa-aes'];
+
+/**
+ * Returns the template that replaces the protection which a key required of the keys that it unwrapped or derived. The
+ * rules of RSA keys are not converted, because any user could add one through the public key.
+ */
+export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
+  const material = secretOf(vault, key);
+  if (material === undefined || material.asymmetricKeyType === 'rsa') return new Map();
+  const prefix = `${hashOf(material)}/parent/`;
+  const [, imposed] = protections.find(([name]) => vault.get('restriction', prefix + name)) ?? [];
+  if (imposed === undefined) return new Map();
+  const name = material.type === 'secret' ? 'UNWRAP_TEMPLATE' : 'DERIVE_TEMPLATE';
+  const merged = new Map([...nested(key.attributes, name), ...attributesOf(imposed)]);
+  return attributesOf({ [name]: encodeTemplate(toTemplate(merged)) });
+}
+
+/**
+ * Whether the key may have lost a rule: it had one, or it can unwrap a key that had one. Every rule included a usage,
+ * which no template replaces.
+ */
+export function hasLostRule(vault: Vault, key: HsmObject): boolean {
+  const material = secretOf(vault, key);
+  if (material === undefined) return false;
+  if (isSet(key.attributes, 'UNWRAP')) return true;
+  return hasRule(vault, material, 'key') || hasRule(vault, material, 'parent');
+}
+
+/** Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no mark. */
+export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
+  vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
+
+/**
+ * Whether `key` may be the temporary key of an earlier RSA-AES blob under `pair`. For the blob of a session key, which
+ * may be a copy of a stored key, that commit marked only the pair. A key with rules of its own was a stored key.
+ */
+export const mayBeEarlierTemporaryKey = (vault: Vault, pair: KeyObject, key: KeyObject): boolean =>
+  key.symmetricKeySize === TEMPORARY_KEY_SIZE &&
+  hasRule(vault, pair, 'parent', ['rsa-aes']) &&
+  !hasRule(vault, key, 'key');
+
+function hasRule(vault: Vault, material: KeyObject, scope: 'key' | 'parent', names = ruleNames): boolean {
+  const hash = hashOf(material);
+  return names.some((name) => vault.get('restriction', `${hash}/${scope}/${name}`));
+}
+
+/** Returns the material of a secret or private key, unless the cluster has no rules. */
+function secretOf(vault: Vault, { material }: Key): KeyObject | undefined {
+  if (vault.entries('restriction').next().done) return undefined;
+  return material.type === 'secret' || material.type === 'private' ? material : undefined;
+}
+
+function hashOf(key: KeyObject): string {
+  const material = publicKeyOf(key);
+  const raw =
+    material.type === 'secret' ? material.export() : material.export({ type: 'spki', format: 'der' });
+  const hash = hashOfBytes(material.type, raw);
+  raw.fill(0);
+  return hash;
+}
+
+const hashOfBytes = (type: string, bytes: Uint8Array): string =>
+  createHash('sha256')
+    .update(`lockholm/hsm-restriction/1/${type}\0`)
+    .update(bytes)
+    .digest('hex')
+    .slice(0, 32);

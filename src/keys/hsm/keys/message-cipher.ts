@@ -1,0 +1,79 @@
+/**
+ * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived key of its own,
+ * so the number of messages is not limited. Data keys use AES-GCM with random IVs, which SP 800-38D, section 8.3,
+ * limits to 2^32 messages a key.
+ */
+import { createSecretKey, type KeyObject } from 'node:crypto';
+import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
+import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { RandomPool } from '../../../base/crypto/random-pool.ts';
+
+const NONCE_SIZE = 16;
+const label = kdfLabel('lockholm/hsm-message/1', NONCE_SIZE);
+const random = new RandomPool();
+
+/** Node takes buffers up to this size from a pool. */
+const SMALL = 4096;
+let memory = Buffer.alloc(64 * 1024);
+
+/** Returns an output buffer. Large ones share memory, because allocating them takes longer than encrypting. */
+function outputOf(size: number): Buffer {
+  if (size <= SMALL) return Buffer.allocUnsafe(size);
+  if (size > memory.length) memory = Buffer.alloc(size);
+  return memory.subarray(0, size);
+}
+
+/** Returns nonce || ciphertext || tag, which is valid until the next call. */
+export function sealMessage(material: KeyObject, plaintext: Uint8Array, aad: Uint8Array): Buffer {
+  const out = outputOf(NONCE_SIZE + plaintext.length + GCM_TAG_SIZE);
+  random.copy(out, 0, NONCE_SIZE);
+  const key = derive(material, label, out.subarray(0, NONCE_SIZE));
+  gcmSeal(key, FIXED_NONCE, aad, plaintext, out, NONCE_SIZE);
+  key.fill(0);
+  return out;
+}
+
+/** Returns the plaintext, which the caller erases; undefined if it does not authenticate. */
+export function openMessage(material: KeyObject, sealed: Uint8Array, aad: Uint8Array): Buffer | undefined {
+  if (sealed.length < NONCE_SIZE + GCM_TAG_SIZE) return undefined;
+  const key = derive(material, label, sealed.subarray(0, NONCE_SIZE));
+  const plaintext = gcmOpen(key, FIXED_NONCE, aad, sealed.subarray(NONCE_SIZE));
+  key.fill(0);
+  return plaintext;
+}
+
+export interface Sealed {
+  readonly iv: Buffer;
+  readonly sealed: Buffer;
+}
+
+/** Encrypts with AES-GCM and a random IV. The result is valid until the next call. */
+export function sealData(material: KeyObject, plaintext: Uint8Array, aad: Uint8Array): Sealed {
+  const iv = random.take(GCM_NONCE_SIZE);
+  const sealed = outputOf(plaintext.length + GCM_TAG_SIZE);
+  gcmSeal(material, iv, aad, plaintext, sealed, 0);
+  return { iv, sealed };
+}
+
+/** Decrypts the result of `sealData`. Returns undefined if it does not authenticate. */
+export function openData(
+  material: KeyObject,
+  iv: Uint8Array,
+  sealed: Uint8Array,
+  aad: Uint8Array,
+): Buffer | undefined {
+  return iv.length === GCM_NONCE_SIZE ? gcmOpen(material, iv, aad, sealed) : undefined;
+}
+
+/** Returns `size` cryptographically secure random bytes. */
+export const randomBytesOf = (size: number): Buffer => random.take(size);
+
+export const AES_KEY_SIZE = 32;
+
+/** Generates a key of `size` bytes, and erases the temporary copy of its bytes. */
+export function newAesKey(size: number): KeyObject {
+  const raw = random.take(size);
+  const key = createSecretKey(raw);
+  raw.fill(0);
+  return key;
+}

@@ -1,0 +1,215 @@
+/** Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a client. */
+import { createHash, type KeyObject } from 'node:crypto';
+import { isTemporaryKey } from '../../algorithms/key-wrap.ts';
+import { CKM } from '../../pkcs11/constants.ts';
+import type { Key } from '../files/objects.ts';
+import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
+import { cipherFor } from '../objects/ciphers.ts';
+import { unsafeSecretValues } from '../objects/material.ts';
+import { type HsmObject, hasSecret, isReadable, objectOf } from '../objects/object.ts';
+import { permit } from '../objects/rules.ts';
+import { type Hsm, valueAt } from '../operations/operation.ts';
+import type { Opcode } from '../protocol/audit.ts';
+import { identityFingerprint } from '../protocol/chain.ts';
+import { HsmError, membersDown, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../protocol/errors.ts';
+import type { Mechanism } from '../protocol/mechanisms.ts';
+import type { ExportStatement } from '../protocol/receipts.ts';
+import { keyOrigins, keyUsages } from '../protocol/values.ts';
+import type { Session } from '../users/sessions.ts';
+import { isEarlierHead, mayBeEarlierTemporaryKey } from './earlier-rules.ts';
+import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
+
+type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
+
+const MAX_WRAPPED = 8192;
+const EARLIER_PAIR =
+  'an earlier version used this key pair for RSA-AES key wrap, so OAEP cannot carry a key of 32 bytes under it: use RSA-AES, or another pair';
+const sha256 = (data: Uint8Array | string): string => createHash('sha256').update(data).digest('hex');
+
+/** Returns the object of a new record, under a new handle. */
+export const newObject = (key: Key): HsmObject => objectOf(newHandle(), key);
+
+/** Returns what receipts state about a key. */
+export const statedKey = ({ handle, lineage, origin, created }: HsmObject) => ({
+  handle,
+  lineage,
+  origin: valueAt(keyOrigins, origin, 'origin'),
+  created,
+});
+
+/** Adds objects to the session or, with CKA_TOKEN, to all members. Adds none if it rejects. */
+export async function addObjects(
+  { hsm, keys, device }: Hsm,
+  session: Session,
+  opcode: Opcode,
+  objects: readonly HsmObject[],
+): Promise<void> {
+  const { vault, audit } = hsm;
+  const { user } = session;
+  hsm.parts.sessions.requireOpen(session);
+  if (device.name !== undefined && objects.some((each) => hasSecret(each) && each.material.type !== 'device'))
+    throw new HsmError('refused', `this cluster keeps no key outside its device ${device.name}`);
+  const stored = objects.filter(isStored);
+  const temporary = objects.filter((each) => !isStored(each));
+  if (temporary.length > 0) hsm.parts.sessions.requireQuota(session, temporary.length);
+  if (stored.length > 0) {
+    // Such an object would count against the quota of the cluster for ever.
+    if (
+      stored.some(({ attributes }) => !isSet(attributes, 'DESTROYABLE') && !isSet(attributes, 'MODIFIABLE'))
+    )
+      throw new HsmError('template-inconsistent', 'a stored object must be destroyable or modifiable');
+    keys.requireQuota(stored.length);
+    hsm.requireAllMembers();
+    vault.store.requireSpace();
+    for (const { handle, usage, extractable, lineage } of stored)
+      audit.write(opcode, {
+        user,
+        key: handle,
+        details: { usage: valueAt(keyUsages, usage, 'usage'), extractable, lineage },
+      });
+  }
+  for (const each of temporary) session.objects.set(each.handle, each);
+  if (stored.length === 0) return;
+  try {
+    const missed = await hsm.commit(() => {
+      for (const each of stored) vault.put('key', each.handle, each);
+    });
+    if (missed.length === 0) return;
+    for (const { handle } of stored)
+      audit.write('DELETE_KEY', { user, key: handle, details: { notAcknowledged: missed } });
+    await hsm.commit(() => {
+      for (const { handle } of stored) vault.remove('key', handle);
+    });
+    throw membersDown(missed);
+  } catch (error) {
+    for (const { handle } of temporary) session.objects.delete(handle);
+    throw error;
+  }
+}
+
+/** Wraps a key of the session's user. Resolves when all members have stored the receipt, if it is stored. */
+export async function wrap(
+  parts: Hsm,
+  session: Session,
+  handle: string,
+  wrappingHandle: string,
+  mechanism: Mechanism,
+) {
+  const object = parts.keys.owned(handle, session);
+  if (!hasSecret(object)) throw new HsmError('not-wrappable', 'only secret and private keys are wrapped');
+  if (!object.extractable)
+    throw new HsmError(
+      'not-extractable',
+      keyOrigins[object.origin] === 'unwrapped' ? UNWRAPPED_TO_STAY : 'the key never leaves the HSMs',
+    );
+  const wrapping = parts.keys.visible(wrappingHandle, session);
+  const permitted = permit(wrapping, 'WRAP', mechanism);
+  if (isSet(object.attributes, 'WRAP_WITH_TRUSTED') && !isSet(wrapping.attributes, 'TRUSTED'))
+    throw new HsmError('not-wrappable', NEEDS_TRUSTED_KEY);
+  if (!matches(object.attributes, toTemplate(nested(wrapping.attributes, 'WRAP_TEMPLATE'))))
+    throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
+  const cipher = cipherFor(permitted, mechanism, 'WRAP');
+  const key = inSoftware(object);
+  // The owner must not get a blob that the private half refuses, now or once an administrator trusts the pair.
+  const mayRefuse = (half: HsmObject) =>
+    hasSecret(half) && (half.neverExtractable || imposesAttributes(parts, half));
+  if (
+    isEarlierOaepRisk(parts, wrapping, mechanism, key) &&
+    parts.keys.withMaterial(permitted.key).some(mayRefuse)
+  )
+    throw new HsmError('not-wrappable', EARLIER_PAIR);
+  const material = key.type === 'secret' ? key.export() : key.export({ type: 'pkcs8', format: 'der' });
+  const wrapped = cipher.canEncrypt(material.length) ? cipher.encrypt(material) : undefined;
+  material.fill(0);
+  if (wrapped === undefined) throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
+  const { key: under } = permitted;
+  const receipt = await recordExport(parts, session, 'WRAP_KEY', object, {
+    mechanism: cipher.name ?? '',
+    wrappingHandle,
+    ...(under.type === 'public' && {
+      wrappingKey: identityFingerprint(under.export({ type: 'spki', format: 'der' })),
+    }),
+    wrapped: sha256(wrapped),
+  });
+  return { wrapped, receipt };
+}
+
+/**
+ * Returns the secret values of a key, or undefined if the user may not read them. A session key without a stored copy
+ * needs no receipt if its client supplied it, or created it as readable: that equals asking for random bytes or a shared
+ * secret.
+ */
+export async function reveal(
+  parts: Hsm,
+  session: Session,
+  object: HsmObject,
+): Promise<Attributes | undefined> {
+  if (object.owner !== session.user || !isReadable(object.attributes)) return undefined;
+  const origin = keyOrigins[object.origin];
+  const isExempt =
+    (origin === 'imported' || origin === 'derived' || origin === 'readable') &&
+    parts.keys.isTransient(object);
+  if (!isExempt) {
+    parts.hsm.vault.store.requireSpace();
+    await recordExport(parts, session, 'READ_KEY', object, {
+      mechanism: 'CLEAR',
+      wrappingHandle: '',
+      wrapped: sha256(object.lineage),
+    });
+  }
+  return unsafeSecretValues(inSoftware(object));
+}
+
+async function recordExport(
+  { hsm, keys, receipts }: Hsm,
+  { user }: Session,
+  opcode: Opcode,
+  object: HsmObject,
+  how: HowExported,
+): Promise<Uint8Array> {
+  const id = receiptPrefix(object) + how.wrapped;
+  // If the same bytes left before, the first receipt stays.
+  const isKnown = hsm.vault.get('export', id) !== undefined;
+  const isToStore = !isKnown && receipts.isToStore(object, how);
+  if (isToStore) receipts.requireRoom(object);
+  else if (!isKnown && keys.isTransient(object)) keys.leftUnrecorded.add(object.material);
+  // Every member must store the receipt, because any one of them may outlive the others.
+  hsm.requireAllMembers();
+  const { wrappingKey: _, ...details } = how;
+  const audit = hsm.audit.write(opcode, { user, key: object.handle, details });
+  const usage = valueAt(keyUsages, object.usage, 'usage');
+  const bound = keys.protectionOf(object) === 'trusted-wrap' && ({ isTrustedWrap: true } as const);
+  const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how, ...bound });
+  const missed = await hsm.commit(() => {
+    if (isToStore) hsm.vault.put('export', id, { receipt });
+  });
+  if (missed.length > 0) throw membersDown(missed);
+  return receipt;
+}
+
+/** Decrypts a wrapped key, and parses it with `parse`. Throws `wrapped-key` if either fails. */
+export function unwrap(
+  parts: Hsm,
+  wrapping: HsmObject,
+  mechanism: Mechanism,
+  wrapped: Uint8Array,
+  parse: (bytes: Buffer) => KeyObject | undefined,
+): KeyObject {
+  const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
+  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isEarlierHead(parts.hsm.vault, wrapped);
+  const bytes = isAcceptable ? cipher.decrypt(wrapped) : undefined;
+  const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
+  bytes?.fill(0);
+  if (material === undefined)
+    throw new HsmError('wrapped-key', 'the wrapped key does not unwrap to a key of this type');
+  if (isEarlierOaepRisk(parts, wrapping, mechanism, material) && imposesAttributes(parts, wrapping))
+    throw new HsmError('wrapped-key', EARLIER_PAIR);
+  return material;
+}
+
+const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, key: KeyObject): boolean =>
+  type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
+
+/** Any other unwrapping key yields the content of a whole blob as a readable key, so splitting the blob gains nothing. */
+const imposesAttributes = ({ keys }: Hsm, unwrapping: HsmObject): boolean =>
+  nested(unwrapping.attributes, 'UNWRAP_TEMPLATE').size > 0 || keys.wasEverTrusted(unwrapping);

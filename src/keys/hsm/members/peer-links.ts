@@ -1,0 +1,311 @@
+/**
+ * Connections with the other members (docs/internals/formats/hsm-protocol.md, "Members"), over sockets that the host provides.
+ */
+import type { KeyObject, X509Certificate } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { connect, TLSSocket } from 'node:tls';
+import { routesOf } from '../../../base/wire/link.ts';
+import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
+import type { Change } from '../files/vault.ts';
+import { peerChain, spkiOf } from '../protocol/chain.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { HsmLink } from '../protocol/link.ts';
+import {
+  CHANGE_OVERHEAD,
+  CHANGES_MAX,
+  PEER_ALPN,
+  PEER_VERSION,
+  peerMessages,
+} from '../protocol/peer-messages.ts';
+
+const DEADLINE_MS = 10_000;
+
+/** The sequence number of the last stored change from each originating HSM. */
+export type ReplicationPositions = readonly { readonly origin: string; readonly sequence: number }[];
+
+/** The other end of a link: the HSM that the host names, and the public key (SPKI) that it authenticated with. */
+export interface Sender {
+  readonly hsmId: string;
+  readonly identity: Buffer;
+}
+
+/** What the links need from the HSM. */
+export interface PeerLinkHandlers {
+  readonly clusterId: string;
+  readonly hsmId: string;
+  /** Key and certificate (PEM) that authenticate this HSM. */
+  identity(): { readonly key: KeyObject; readonly certificate: string };
+  /** The public key (SPKI) that was approved for a member. */
+  approved(hsmId: string): Uint8Array | undefined;
+  /** Whether the HSM that sent these certificates has joined this cluster. */
+  isCertified(identity: Uint8Array, chain: readonly X509Certificate[]): boolean;
+  readonly joining: () => boolean;
+  held(): ReplicationPositions;
+  changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
+  /** Changes that this HSM made after `sequence`. */
+  madeSince(sequence: number): readonly Change[];
+  /** Resolves when the changes are stored; while joining, when they are in memory. Throws if a change is not valid. */
+  receive(changes: readonly Change[], from: Sender): Promise<void>;
+  /** The other end has sent every change that this HSM did not have. Throws `refused` if it is not a member. */
+  caughtUp(held: ReplicationPositions, from: Sender): Promise<void>;
+  /** The link is closed. */
+  gone(from: Sender): void;
+  /** Called when the peer has changes made by this HSM that this HSM has lost. */
+  rolledBack(): void;
+  /** Requests a new socket to the member. */
+  lost(hsmId: string): void;
+}
+
+type PeerLink = HsmLink<typeof peerMessages>;
+interface Peer extends Sender {
+  readonly link: PeerLink;
+  /** New changes are sent as soon as they are made. */
+  following: boolean;
+  /** The last change of this HSM that was sent. */
+  lastSent: number;
+  /** Resolves when the other end has stored everything that was sent until now. */
+  stored: Promise<unknown>;
+  sentAll: boolean;
+  gotAll: boolean;
+}
+
+/** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
+export class PeerLinks {
+  readonly #handlers: PeerLinkHandlers;
+  readonly #log: Log;
+  readonly #peers = new Map<string, Peer>();
+
+  constructor(handlers: PeerLinkHandlers, log: Log) {
+    this.#handlers = handlers;
+    this.#log = log;
+  }
+
+  /** Whether both ends have every change of the other one. */
+  isLive(hsmId: string): boolean {
+    const peer = this.#peers.get(hsmId);
+    return peer?.sentAll === true && peer.gotAll;
+  }
+
+  get live(): readonly string[] {
+    return [...this.#peers.keys()].filter((id) => this.isLive(id));
+  }
+
+  /** Authenticates the member over a socket. The link replaces an older one. */
+  attach(socket: Socket, hsmId: string, server: boolean): void {
+    this.#tls(socket, server).then(
+      (secured) => this.#accept(secured, hsmId),
+      (error: unknown) => {
+        socket.destroy();
+        this.#log('peer-refused', { hsm: hsmId, ...errorOrigin(error) });
+        this.#handlers.lost(hsmId);
+      },
+    );
+  }
+
+  /** Sends the changes that were not sent yet. Resolves with the members that have stored all of them. */
+  async broadcast(): Promise<ReadonlySet<string>> {
+    const reached = new Set<string>();
+    const sends = [...this.#peers].map(async ([hsmId, peer]) => {
+      if (!peer.following || !this.#isApproved(peer)) return;
+      try {
+        await this.#send(peer, this.#handlers.madeSince(peer.lastSent));
+        if (this.isLive(hsmId)) reached.add(hsmId);
+      } catch (error) {
+        // The member receives the missing changes when it reconnects.
+        peer.link.close(error as Error);
+      }
+    });
+    await Promise.all(sends);
+    return reached;
+  }
+
+  /** Closes the links to HSMs that are not members, or not any more. */
+  closeUnapproved(): void {
+    for (const peer of [...this.#peers.values()]) if (!this.#isApproved(peer)) peer.link.close();
+  }
+
+  close(): void {
+    for (const { link } of [...this.#peers.values()]) link.close();
+  }
+
+  async #tls(socket: Socket, server: boolean): Promise<TLSSocket> {
+    const { key, certificate } = this.#handlers.identity();
+    const common = {
+      key: key.export({ type: 'pkcs8', format: 'pem' }),
+      cert: certificate,
+      minVersion: 'TLSv1.3',
+      ALPNProtocols: [PEER_ALPN],
+      // `#accept` compares the public keys.
+      rejectUnauthorized: false,
+    } as const;
+    const secured = server
+      ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
+      : connect({ ...common, socket });
+    await new Promise<void>((resolve, reject) => {
+      const timer = setTimeout(() => reject(new Error('the handshake timed out')), DEADLINE_MS);
+      secured.once(server ? 'secure' : 'secureConnect', () => resolve());
+      secured.once('error', reject);
+      secured.once('close', () => reject(new Error('closed in the handshake')));
+      secured.once('secure', () => clearTimeout(timer));
+      secured.once('close', () => clearTimeout(timer));
+    });
+    return secured;
+  }
+
+  #accept(socket: TLSSocket, hsmId: string): void {
+    const chain = peerChain(socket);
+    const [shown] = chain;
+    const sender = shown === undefined ? undefined : { hsmId, identity: spkiOf(shown) };
+    // A joining HSM has no member list yet, so the check is deferred to `#caughtUp`.
+    if (sender === undefined || !(this.#handlers.joining() || this.#isApproved(sender))) {
+      socket.destroy();
+      this.#handlers.lost(hsmId);
+      return;
+    }
+    const isCertified = this.#handlers.joining() || this.#handlers.isCertified(sender.identity, chain);
+    const replaced = this.#peers.get(hsmId);
+    const routes = routesOf(peerMessages, {
+      meet: (request) => {
+        // An approved HSM may have been made to join another cluster first, to which it would pass all keys.
+        if (!isCertified && !request.joining) {
+          peer.link.close();
+          throw new HsmError('refused', 'the peer has joined another cluster');
+        }
+        this.#check(request, hsmId);
+        setImmediate(() => this.#follow(peer, new Map(request.held.map((h) => [h.origin, h.sequence]))));
+        return {};
+      },
+      changes: async ({ changes }) => {
+        // Bytes in a request are views of the frame.
+        const copied = changes.map((made) => ({ ...made, content: Buffer.from(made.content) }));
+        await this.#applyOrClose(peer, () => this.#handlers.receive(copied, peer));
+        return {};
+      },
+      caughtUp: async ({ held }) => {
+        await this.#applyOrClose(peer, () => this.#caughtUp(held, peer));
+        peer.gotAll = true;
+        return {};
+      },
+    });
+    const link: PeerLink = new HsmLink(socket, peerMessages, {
+      routes,
+      pauseWhenBlocked: true,
+      deadlineMs: DEADLINE_MS,
+      failed: (error) => this.#log('peer-request-failed', errorOrigin(error)),
+      closed: () => this.#lost(hsmId, peer),
+    });
+    const peer: Peer = {
+      ...sender,
+      link,
+      following: false,
+      lastSent: 0,
+      stored: Promise.resolve(),
+      sentAll: false,
+      gotAll: false,
+    };
+    this.#peers.set(hsmId, peer);
+    replaced?.link.close();
+    const { clusterId, hsmId: own } = this.#handlers;
+    const joining = this.#handlers.joining();
+    link
+      .call('meet', { version: PEER_VERSION, clusterId, hsmId: own, joining, held: this.#handlers.held() })
+      .catch((error: Error) => link.close(error));
+  }
+
+  /** Verifies the peer's first message and detects a rollback of this HSM. On an error the peer closes the link. */
+  #check(
+    hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
+    hsmId: string,
+  ): void {
+    if (hello.version < PEER_VERSION)
+      throw new HsmError('refused', `version ${hello.version} of the member protocol is not supported`);
+    if (hello.clusterId !== this.#handlers.clusterId || hello.hsmId !== hsmId)
+      throw new HsmError('refused', 'the peer is not the expected HSM');
+    if (this.#handlers.joining() || this.#ownSequence(hello.held) <= this.#ownSequence(this.#handlers.held()))
+      return;
+    this.#handlers.rolledBack();
+    throw new HsmError('state', 'this HSM was rolled back');
+  }
+
+  #isApproved({ hsmId, identity }: Sender): boolean {
+    const approved = this.#handlers.approved(hsmId);
+    return approved !== undefined && identity.equals(approved);
+  }
+
+  /**
+   * A change that fails closes the link at once, because later changes must not be applied without it. The member
+   * reconnects.
+   */
+  #applyOrClose(peer: Peer, apply: () => Promise<void>): Promise<void> {
+    try {
+      if (!(this.#handlers.joining() || this.#isApproved(peer)))
+        throw new HsmError('refused', 'the other end is not a member');
+      return apply();
+    } catch (error) {
+      peer.link.close();
+      throw error;
+    }
+  }
+
+  #caughtUp(held: ReplicationPositions, peer: Peer): Promise<void> {
+    const joining = this.#handlers.joining();
+    try {
+      return this.#handlers.caughtUp(held, peer);
+    } finally {
+      // The other ends were told that this HSM has no cluster, and must now check which one it has joined. A hostile
+      // peer can cause an error after the join.
+      if (joining && !this.#handlers.joining())
+        for (const other of [...this.#peers.values()]) if (other !== peer) other.link.close();
+    }
+  }
+
+  /** Changes are sent in order on each link: first the missing ones, then new ones. */
+  #follow(peer: Peer, held: ReadonlyMap<string, number>): void {
+    if (!this.#handlers.joining() && !this.#isApproved(peer)) {
+      peer.link.close();
+      return;
+    }
+    peer.following = true;
+    const sent = this.#send(peer, this.#handlers.joining() ? [] : this.#handlers.changesMissingFrom(held));
+    const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() });
+    Promise.all([sent, caughtUp]).then(
+      () => {
+        peer.sentAll = true;
+      },
+      (error: Error) => peer.link.close(error),
+    );
+  }
+
+  /** Sends changes in batches that fit into frames. */
+  #send(peer: Peer, changes: readonly Change[]): Promise<unknown> {
+    const sends = batches(changes).map((batch) => peer.link.call('changes', { changes: batch }));
+    peer.lastSent = this.#ownSequence(this.#handlers.held());
+    peer.stored = Promise.all([peer.stored, ...sends]);
+    return peer.stored;
+  }
+
+  #ownSequence(held: ReplicationPositions): number {
+    return held.find(({ origin }) => origin === this.#handlers.hsmId)?.sequence ?? 0;
+  }
+
+  #lost(hsmId: string, peer: Peer): void {
+    this.#handlers.gone(peer);
+    if (this.#peers.get(hsmId) !== peer) return;
+    this.#peers.delete(hsmId);
+    this.#handlers.lost(hsmId);
+  }
+}
+
+function batches(changes: readonly Change[]): readonly (readonly Change[])[] {
+  const out: Change[][] = [];
+  let size = CHANGES_MAX;
+  for (const made of changes) {
+    size += made.content.length + CHANGE_OVERHEAD;
+    if (size > CHANGES_MAX) {
+      out.push([]);
+      size = made.content.length + CHANGE_OVERHEAD;
+    }
+    out.at(-1)?.push(made);
+  }
+  return out;
+}

@@ -1,0 +1,139 @@
+/** Replication with the other members: what this HSM sends of its state, and how it applies what they send. */
+import { createPublicKey, type KeyObject } from 'node:crypto';
+import { selfSigned } from '../certificates.ts';
+import { decodeValue, kinds } from '../files/objects.ts';
+import type { Change } from '../files/vault.ts';
+import { identityFingerprint, isUnder } from '../protocol/chain.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { CHANGE_OVERHEAD } from '../protocol/peer-messages.ts';
+import type { HsmIds, UnlockedHsm } from '../unlocked-hsm.ts';
+import type { PeerLinkHandlers, Sender } from './peer-links.ts';
+
+/** The limit in bytes for all links together. It equals the maximum size of a log (keys/hsm/files/log.ts, MAX_CHAIN). */
+const MAX_INBOX = 256 * 1024 * 1024;
+
+export interface ReplicaHooks {
+  readonly ids: HsmIds;
+  readonly isJoining: () => boolean;
+  readonly identity: () => KeyObject;
+  readonly hsm: () => UnlockedHsm | undefined;
+  /** Adopts a whole cluster. Throws `refused`. */
+  join(changes: readonly Change[]): void;
+  /** Changes were applied. The cluster object may be among them. */
+  received(): void;
+  /** A member has sent every change that this HSM did not have. */
+  caughtUp(): void;
+  rolledBack(): void;
+  lost(hsmId: string): void;
+}
+
+/** Connects the peer links to the vault. A joining HSM buffers changes until it has the whole cluster. */
+export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
+  const inbox = new JoinInbox();
+  const unlocked = (): UnlockedHsm => {
+    const hsm = hooks.hsm();
+    if (hsm === undefined) throw new HsmError('state', 'the HSM has no keys');
+    return hsm;
+  };
+  return {
+    ...hooks.ids,
+    identity() {
+      const key = hooks.identity();
+      return { key, certificate: hooks.hsm()?.identity.certificate || selfSigned(key, hooks.ids) };
+    },
+    approved: (hsmId) => hooks.hsm()?.vault.get('member', hsmId)?.identity,
+    isCertified(identity, chain) {
+      const cluster = hooks.hsm()?.cluster;
+      if (cluster === undefined) return false;
+      // Either end may have missed a replacement of the key. Former keys are not trusted for other HSMs.
+      const key = createPublicKey(cluster.key);
+      return (
+        cluster.succession?.members.includes(identityFingerprint(identity)) === true ||
+        chain.some((_, index) => isUnder(chain.slice(0, index + 1), key))
+      );
+    },
+    joining: () => hooks.isJoining(),
+    held: () => hooks.hsm()?.vault.sequences ?? [],
+    changesMissingFrom: (held) => unlocked().vault.changesMissingFrom(held),
+    madeSince: (sequence) => unlocked().vault.madeSince(sequence),
+    receive(changes, from) {
+      requireActivated(changes);
+      if (hooks.isJoining()) {
+        inbox.add(from, changes);
+        return Promise.resolve();
+      }
+      const hsm = unlocked();
+      const before = hsm.vault.unerased;
+      try {
+        for (const change of changes) hsm.vault.receive(change);
+      } finally {
+        hooks.received();
+      }
+      // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as erased.
+      if (hsm.vault.unerased > before) throw new HsmError('full', 'the disk is too full to erase a key');
+      return hsm.parts.flushMark();
+    },
+    caughtUp(held, from) {
+      if (hooks.isJoining()) {
+        const changes = inbox.changesFrom(from);
+        inbox.drop(from);
+        requireMember(changes, from);
+        hooks.join(changes);
+      }
+      const hsm = unlocked();
+      hsm.vault.advanceSequences(held);
+      hooks.caughtUp();
+      return hsm.parts.flushMark();
+    },
+    gone: (from) => inbox.drop(from),
+    rolledBack: () => hooks.rolledBack(),
+    lost: (hsmId) => hooks.lost(hsmId),
+  };
+}
+
+/**
+ * Throws `refused` if a change makes the cluster one that is not activated. Otherwise a hostile server could plant a
+ * cluster of its own in a joining HSM, and the tenant would activate it as a new one.
+ */
+function requireActivated(changes: readonly Change[]): void {
+  for (const { kind, removed, content } of changes)
+    if (kind === kinds.cluster.number && (removed || decodeValue('cluster', content).unlockKey.length === 0))
+      throw new HsmError('refused', 'only an activated cluster has members');
+}
+
+/** Throws `refused` unless the sender's authenticated identity is a member of the cluster that it sent. */
+function requireMember(changes: readonly Change[], { hsmId, identity }: Sender): void {
+  const member = changes.findLast(({ kind, id }) => kind === kinds.member.number && id === hsmId);
+  const known = member !== undefined && !member.removed;
+  if (known && identity.equals(decodeValue('member', member.content).identity)) return;
+  throw new HsmError('refused', 'the sender is not a member of the cluster that it sent');
+}
+
+/** Buffers the changes that a joining HSM receives on each link. Verifying the sender requires all of them. */
+export class JoinInbox {
+  readonly #byLink = new Map<object, Change[]>();
+  #size = 0;
+
+  /** Throws `full`. */
+  add(from: object, changes: readonly Change[]): void {
+    const size = sizeOf(changes);
+    if (this.#size + size > MAX_INBOX)
+      throw new HsmError('full', 'the cluster is larger than an HSM can store');
+    this.#size += size;
+    const held = this.#byLink.get(from) ?? [];
+    for (const change of changes) held.push(change);
+    this.#byLink.set(from, held);
+  }
+
+  changesFrom(from: object): readonly Change[] {
+    return this.#byLink.get(from) ?? [];
+  }
+
+  drop(from: object): void {
+    this.#size -= sizeOf(this.changesFrom(from));
+    this.#byLink.delete(from);
+  }
+}
+
+const sizeOf = (changes: readonly Change[]): number =>
+  changes.reduce((size, { content }) => size + content.length + CHANGE_OVERHEAD, 0);

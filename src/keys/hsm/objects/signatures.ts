@@ -1,0 +1,110 @@
+/** Signatures and MACs (PKCS #11 v3.1, sections 6.1, 6.3 and 6.20 to 6.24). */
+import { createHmac, hash as digestOf, sign, timingSafeEqual, verify } from 'node:crypto';
+import { signEcdsa, verifyEcdsa } from '../../algorithms/ecdsa.ts';
+import { digestInfo, modulusSize, signRsa, verifyRsa } from '../../algorithms/rsa-signatures.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { curves, type Hash, hashes, type Mechanism } from '../protocol/mechanisms.ts';
+import { curveOf } from './material.ts';
+import { hashBy, requireParameter } from './parameters.ts';
+import type { Permitted } from './rules.ts';
+
+export interface Message {
+  readonly data: Uint8Array;
+  /** The client has applied the mechanism's hash. */
+  readonly isDigest: boolean;
+}
+
+/** Both methods throw `data-length`. */
+export interface Signer {
+  /** The bytes of a signature. */
+  readonly size: number;
+  sign(message: Message): Buffer;
+  /** The signature MUST have `size` bytes. */
+  verify(message: Message, signature: Uint8Array): boolean;
+}
+
+/** RFC 8017, section 9.2. */
+const PKCS1_OVERHEAD = 11;
+const MAX_ECDSA_DIGEST = 1024;
+const ED25519_SIGNATURE_SIZE = 64;
+
+/** Returns the signer for a permitted key. Throws `mechanism-parameter`. */
+export function signerFor(permitted: Permitted, mechanism: Mechanism): Signer {
+  const { scheme, key, hash } = permitted;
+  if (scheme === 'pkcs1') return pkcs1(permitted);
+  if (scheme === 'pss') return pss(permitted, mechanism);
+  if (scheme === 'ecdsa') return ecdsa(permitted);
+  if (hash === undefined)
+    return {
+      size: ED25519_SIGNATURE_SIZE,
+      sign: (message) => sign(null, whole(message), key),
+      verify: (message, signature) => verify(null, whole(message), key, signature),
+    };
+  const mac = (message: Message): Buffer => createHmac(hash, key).update(whole(message)).digest();
+  return {
+    size: hashes[hash].size,
+    sign: mac,
+    verify: (message, signature) => timingSafeEqual(mac(message), signature),
+  };
+}
+
+function whole({ data, isDigest }: Message): Uint8Array {
+  requireParameter(!isDigest, 'this mechanism needs the whole message');
+  return data;
+}
+
+function withLength(data: Uint8Array, min: number, max: number): Uint8Array {
+  if (data.length < min || data.length > max)
+    throw new HsmError('data-length', 'the data have the wrong length for this mechanism');
+  return data;
+}
+
+const digest = (hash: Hash, { data, isDigest }: Message): Uint8Array =>
+  isDigest ? withLength(data, hashes[hash].size, hashes[hash].size) : digestOf(hash, data, 'buffer');
+
+function pkcs1({ key, hash }: Permitted): Signer {
+  const size = modulusSize(key);
+  const input = (message: Message): Uint8Array =>
+    hash === undefined
+      ? withLength(message.data, 0, size - PKCS1_OVERHEAD)
+      : digestInfo(hash, digest(hash, message));
+  return {
+    size,
+    sign: (message) => signRsa(key, input(message)),
+    verify: (message, signature) => verifyRsa(key, input(message), signature),
+  };
+}
+
+function pss({ key, hash: applied }: Permitted, mechanism: Mechanism): Signer {
+  const size = modulusSize(key);
+  const { saltLength = size } = mechanism;
+  const hash = hashBy('type', mechanism.hash);
+  requireParameter(hash === (applied ?? hash), 'the hash differs from that of the mechanism');
+  requireParameter(saltLength <= size - hashes[hash].size - 2, 'the salt is too long for the key');
+  const parameters = { hash, mgfHash: hashBy('mgf', mechanism.mgf), saltLength };
+  const input = ({ data, isDigest }: Message): Uint8Array =>
+    digest(hash, { data, isDigest: isDigest || applied === undefined });
+  return {
+    size,
+    sign: (message) => signRsa(key, input(message), parameters),
+    verify: (message, signature) => verifyRsa(key, input(message), signature, parameters),
+  };
+}
+
+/** OpenSSL is much faster than @noble/curves, but needs the whole message. */
+function ecdsa({ key, hash }: Permitted): Signer {
+  const options = { key, dsaEncoding: 'ieee-p1363' } as const;
+  const input = (message: Message): Uint8Array =>
+    hash === undefined ? withLength(message.data, 1, MAX_ECDSA_DIGEST) : digest(hash, message);
+  return {
+    size: 2 * curves[curveOf(key)].size,
+    sign: (message) =>
+      hash && !message.isDigest
+        ? sign(hash, message.data, options)
+        : signEcdsa(key, input(message), 'compact'),
+    verify: (message, signature) =>
+      hash && !message.isDigest
+        ? verify(hash, message.data, options, signature)
+        : verifyEcdsa(key, input(message), signature, 'compact'),
+  };
+}

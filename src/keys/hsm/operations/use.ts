@@ -1,0 +1,154 @@
+/** Encryption and decryption, as called by custom key stores. Uses are counted instead of audited individually. */
+import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
+import { andThen, type MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { CKM } from '../../pkcs11/constants.ts';
+import { inSoftware } from '../keys/keys.ts';
+import {
+  AES_KEY_SIZE,
+  openData,
+  openMessage,
+  randomBytesOf,
+  sealData,
+  sealMessage,
+} from '../keys/message-cipher.ts';
+import type { HsmObject } from '../objects/object.ts';
+import { requireFunction } from '../objects/rules.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { MAX_AAD, MAX_CIPHERTEXT, MAX_PLAINTEXT, type ReplyOf } from '../protocol/messages.ts';
+import type { Session } from '../users/sessions.ts';
+import type { Hsm, Operations } from './operation.ts';
+
+type Names =
+  | 'encrypt'
+  | 'decrypt'
+  | 'random'
+  | 'kmsEncrypt'
+  | 'kmsDecrypt'
+  | 'kmsGenerateDataKey'
+  | 'kmsReEncrypt';
+
+const MAX_RANDOM = 1024;
+/** SP 800-38D, section 8.3, allows 2^32 random IVs a key: 2^28 on each of the few members of a cluster. */
+const MAX_RANDOM_IVS = 2 ** 28;
+const NOTHING = Buffer.alloc(0);
+
+/**
+ * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers are reused
+ * between calls. With keys in a device they MUST copy the bytes of a request that they need after their first step.
+ */
+export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
+  const { uses } = hsm;
+
+  const seal = (key: HsmObject, plaintext: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.material.type === 'device'
+      ? device.encrypt(key.material, plaintext, aad)
+      : sealMessage(inSoftware(key), plaintext, aad);
+  const open = (key: HsmObject, sealed: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.material.type === 'device'
+      ? device.decrypt(key.material, sealed, aad)
+      : opened(openMessage(inSoftware(key), sealed, aad));
+  const random = (length: number): MaybePromise<Uint8Array> => {
+    if (length < 1 || length > MAX_RANDOM)
+      throw new HsmError('refused', `the length must be 1 to 1,024 bytes, but is ${length}`);
+    return device.name === undefined ? randomBytesOf(length) : device.random(length);
+  };
+  const kept = (data: Uint8Array): Uint8Array => (device.name === undefined ? data : Buffer.from(data));
+  const dataKey = (handle: string, session: Session, use: 'ENCRYPT' | 'DECRYPT') => {
+    const key = keys.forUse(handle, session, 'data');
+    requireFunction(key, use, CKM.AES_GCM);
+    if (key.material.type === 'device') return key.material;
+    const material = inSoftware(key);
+    if (material.symmetricKeySize !== AES_KEY_SIZE)
+      throw new HsmError('key-size', 'this needs an AES-256 key');
+    return material;
+  };
+
+  return {
+    encrypt({ handle, plaintext, aad }, session) {
+      const material = dataKey(handle, session, 'ENCRYPT');
+      requireSizes(plaintext, aad);
+      if (uses.total(handle) >= MAX_RANDOM_IVS)
+        throw new HsmError('key-usage', 'the key has reached its limit of uses: create another one');
+      if (material.type !== 'device')
+        return { ...sealData(material, plaintext, aad), uses: uses.count(handle) };
+      return device.encrypt(material, plaintext, aad).then((message) => ({
+        iv: message.subarray(0, GCM_NONCE_SIZE),
+        sealed: message.subarray(GCM_NONCE_SIZE),
+        uses: uses.count(handle),
+      }));
+    },
+
+    decrypt({ handle, iv, sealed, aad }, session) {
+      const material = dataKey(handle, session, 'DECRYPT');
+      requireSizes(sealed, aad, MAX_CIPHERTEXT);
+      if (iv.length !== GCM_NONCE_SIZE) throw doesNotDecrypt();
+      const result =
+        material.type === 'device'
+          ? device.decrypt(material, Buffer.concat([iv, sealed]), aad)
+          : opened(openData(material, iv, sealed, aad));
+      return andThen<Uint8Array, ReplyOf<'decrypt'>>(result, (plaintext) => ({
+        plaintext,
+        uses: uses.count(handle),
+      }));
+    },
+
+    random: ({ length }) => andThen(random(length), (value) => ({ value })),
+
+    kmsEncrypt({ handle, plaintext, aad }, session) {
+      const key = keys.forUse(handle, session, 'kms');
+      requireSizes(plaintext, aad);
+      return andThen(seal(key, plaintext, aad), (sealed) => ({ sealed, uses: uses.count(handle) }));
+    },
+
+    kmsDecrypt({ handle, sealed, aad, check }, session) {
+      const key = keys.forUse(handle, session, 'kms');
+      requireSizes(sealed, aad, MAX_CIPHERTEXT);
+      return andThen(open(key, sealed, aad), (plaintext) => {
+        if (!check) return { plaintext, uses: uses.count(handle) };
+        plaintext.fill(0);
+        return { plaintext: NOTHING, uses: 0 };
+      });
+    },
+
+    kmsGenerateDataKey({ handle, length, aad, withPlaintext }, session) {
+      const key = keys.forUse(handle, session, 'kms');
+      requireSizes(NOTHING, aad);
+      const context = kept(aad);
+      return andThen(random(length), (plaintext) =>
+        andThen(seal(key, plaintext, context), (sealed) => {
+          if (!withPlaintext) plaintext.fill(0);
+          return { plaintext: withPlaintext ? plaintext : NOTHING, sealed, uses: uses.count(handle) };
+        }),
+      );
+    },
+
+    kmsReEncrypt({ handle, sealed, aad, destinationHandle, destinationAad }, session) {
+      const source = keys.forUse(handle, session, 'kms');
+      const destination = keys.forUse(destinationHandle, session, 'kms');
+      requireSizes(sealed, aad, MAX_CIPHERTEXT);
+      requireSizes(NOTHING, destinationAad);
+      const context = kept(destinationAad);
+      return andThen(open(source, sealed, aad), (plaintext) => {
+        const sealing = seal(destination, plaintext, context);
+        plaintext.fill(0);
+        return andThen(sealing, (resealed) => ({
+          sealed: resealed,
+          uses: uses.count(handle),
+          destinationUses: uses.count(destinationHandle),
+        }));
+      });
+    },
+  };
+}
+
+function requireSizes(text: Uint8Array, aad: Uint8Array, limit = MAX_PLAINTEXT): void {
+  if (text.length > limit || aad.length > MAX_AAD)
+    throw new HsmError('refused', 'a plaintext has at most 512 KiB, associated data 64 KiB');
+}
+
+const doesNotDecrypt = (): HsmError => new HsmError('invalid-ciphertext', 'the ciphertext does not decrypt');
+
+function opened(plaintext: Buffer | undefined): Buffer {
+  if (plaintext === undefined) throw doesNotDecrypt();
+  return plaintext;
+}

@@ -1,0 +1,34 @@
+/**
+ * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device (link.ts). Keys
+ * are named by their labels in the token. Every failure of the device is the error `device`.
+ */
+import { bytes, flag, list, struct, text, u32 } from '../../../base/wire/codec.ts';
+import { define, empty } from '../../../base/wire/link.ts';
+
+const key = { label: text } as const;
+
+export const toBroker = {
+  /** The token's description, and the mechanisms that it lacks. Only this message needs no login. */
+  describe: define(
+    1,
+    empty,
+    struct({ label: text, manufacturer: text, model: text, serial: text, missing: list(text) }),
+  ),
+  /**
+   * Sets the PIN of this connection. Once the token has refused a PIN, every request with it fails as
+   * `wrong-credential` without reaching the token, unless a person has just entered it again (`isEntered`).
+   */
+  login: define(2, struct({ pin: text, isEntered: flag }), empty),
+  /** Generates an AES-256 key that is never extractable, and checks that it works. */
+  generateKey: define(3, struct(key), empty),
+  /** Succeeds if the token is present and does not have the key. */
+  destroyKey: define(4, struct(key), empty),
+  /** `sealed`: IV, ciphertext and tag. Neither input may be empty. */
+  encrypt: define(5, struct({ ...key, plaintext: bytes, aad: bytes }), struct({ sealed: bytes })),
+  /** Fails as `invalid-ciphertext` if the message does not authenticate. */
+  decrypt: define(6, struct({ ...key, sealed: bytes, aad: bytes }), struct({ plaintext: bytes })),
+  /** The member is named `plaintext` so that the link erases it. */
+  random: define(7, struct({ length: u32 }), struct({ plaintext: bytes })),
+  /** Fails unless the token is present and the session works. */
+  probe: define(8, empty, empty),
+} as const;

@@ -1,0 +1,138 @@
+/**
+ * Why an HSM refused a request.
+ * - `state`: not allowed in the current state (locked, not activated, behind, halted).
+ * - `not-allowed`: the user has the wrong role or does not own the key.
+ * - `not-found`, `exists`: a user, key or member is missing, or already exists.
+ * - `wrong-credential`: the user name, password or unlock code is wrong.
+ * - `user-not-found`: there is no such user. Only logged-in clients get this error.
+ * - `too-many-tries`: the login was rate limited, and the password was not checked.
+ * - `user-logged-in`: the user has another session.
+ * - `invalid-ciphertext`: decryption failed, whatever the cause.
+ * - `wrapped-key`: the key cannot be unwrapped.
+ * - `not-extractable`, `key-usage`: the key's attributes forbid the operation.
+ * - `members-down`: some members cannot be reached.
+ * - `refused`: a value is out of range.
+ * - `busy`: there are too many concurrent requests.
+ * - `full`: the disk is full or a quota is reached.
+ * - `tampered`: stored data was altered.
+ * - `device`: the device that holds the cluster's keys cannot be used.
+ *
+ * The codes after `device` concern objects and mechanisms. `pkcs11Results` gives their meaning.
+ */
+import { CodedError } from '../../../base/errors.ts';
+import type { results } from '../../pkcs11/constants.ts';
+
+export const hsmErrorCodes = [
+  'state',
+  'not-allowed',
+  'not-found',
+  'exists',
+  'wrong-credential',
+  'user-not-found',
+  'too-many-tries',
+  'user-logged-in',
+  'invalid-ciphertext',
+  'wrapped-key',
+  'not-extractable',
+  'key-usage',
+  'members-down',
+  'refused',
+  'busy',
+  'full',
+  'tampered',
+  'internal',
+  'device',
+  'attribute-type',
+  'attribute-value',
+  'attribute-read-only',
+  'template-incomplete',
+  'template-inconsistent',
+  'prohibited',
+  'mechanism',
+  'mechanism-parameter',
+  'key-type',
+  'key-size',
+  'curve',
+  'not-wrappable',
+  'data-length',
+  'ciphertext-length',
+  'invalid-signature',
+  'signature-length',
+] as const;
+/**
+ * Adds the codes that arise on the client side.
+ * - `unavailable`: there was no reply, so the request may or may not have been carried out.
+ * - `untrusted`: the peer did not authenticate as an HSM of the cluster, so nothing was sent.
+ */
+export type HsmErrorCode = (typeof hsmErrorCodes)[number] | 'unavailable' | 'untrusted';
+
+/** The return value of PKCS #11 for each code. For the key of an operation, `not-found` is CKR_KEY_HANDLE_INVALID. */
+export const pkcs11Results: Readonly<Record<HsmErrorCode, keyof typeof results>> = {
+  state: 'CKR_DEVICE_ERROR',
+  'not-allowed': 'CKR_ACTION_PROHIBITED',
+  'not-found': 'CKR_OBJECT_HANDLE_INVALID',
+  exists: 'CKR_FUNCTION_FAILED',
+  'wrong-credential': 'CKR_PIN_INCORRECT',
+  'user-not-found': 'CKR_FUNCTION_FAILED',
+  'too-many-tries': 'CKR_PIN_LOCKED',
+  'user-logged-in': 'CKR_USER_ALREADY_LOGGED_IN',
+  'invalid-ciphertext': 'CKR_ENCRYPTED_DATA_INVALID',
+  'wrapped-key': 'CKR_WRAPPED_KEY_INVALID',
+  'not-extractable': 'CKR_KEY_UNEXTRACTABLE',
+  'key-usage': 'CKR_KEY_FUNCTION_NOT_PERMITTED',
+  'members-down': 'CKR_DEVICE_ERROR',
+  refused: 'CKR_ARGUMENTS_BAD',
+  busy: 'CKR_FUNCTION_FAILED',
+  full: 'CKR_DEVICE_MEMORY',
+  tampered: 'CKR_DEVICE_ERROR',
+  internal: 'CKR_GENERAL_ERROR',
+  device: 'CKR_DEVICE_ERROR',
+  unavailable: 'CKR_DEVICE_ERROR',
+  untrusted: 'CKR_DEVICE_ERROR',
+  'attribute-type': 'CKR_ATTRIBUTE_TYPE_INVALID',
+  'attribute-value': 'CKR_ATTRIBUTE_VALUE_INVALID',
+  'attribute-read-only': 'CKR_ATTRIBUTE_READ_ONLY',
+  'template-incomplete': 'CKR_TEMPLATE_INCOMPLETE',
+  'template-inconsistent': 'CKR_TEMPLATE_INCONSISTENT',
+  prohibited: 'CKR_ACTION_PROHIBITED',
+  mechanism: 'CKR_MECHANISM_INVALID',
+  'mechanism-parameter': 'CKR_MECHANISM_PARAM_INVALID',
+  'key-type': 'CKR_KEY_TYPE_INCONSISTENT',
+  'key-size': 'CKR_KEY_SIZE_RANGE',
+  curve: 'CKR_CURVE_NOT_SUPPORTED',
+  'not-wrappable': 'CKR_KEY_NOT_WRAPPABLE',
+  'data-length': 'CKR_DATA_LEN_RANGE',
+  'ciphertext-length': 'CKR_ENCRYPTED_DATA_LEN_RANGE',
+  'invalid-signature': 'CKR_SIGNATURE_INVALID',
+  'signature-length': 'CKR_SIGNATURE_LEN_RANGE',
+};
+
+/** An expected failure. Its code and message are sent to the caller, so the message MUST NOT contain secrets. */
+export class HsmError extends CodedError<HsmErrorCode> {
+  override readonly name = 'HsmError';
+}
+
+/** The free bytes required before a change: more than it needs on this HSM, the other members and the host. */
+export const CHANGE_SPACE = 64 * 1024;
+
+/** The message of `not-allowed` on a connection that has no login, or whose login the HSM has ended. */
+export const NOT_LOGGED_IN = 'log in first';
+
+/** If the disk is full, HSMs use their keys but create and change nothing. */
+export const DISK_FULL = 'the disk of the HSMs is full';
+export const diskFull = (): HsmError => new HsmError('full', `${DISK_FULL}: free some space`);
+
+/** Whether the error reports a full disk or an exhausted quota. */
+export const isFull = (error: unknown): boolean => error instanceof HsmError && error.code === 'full';
+
+/** Returns the error for an operation that needs every member while some are unreachable. */
+export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
+  new HsmError(
+    'members-down',
+    `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
+  );
+
+/** The command line recognises these refusals of a wrap, and adds advice. */
+export const NEEDS_TRUSTED_KEY =
+  'the key leaves only under a key that an administrator has marked as trusted';
+export const UNWRAPPED_TO_STAY = 'the key was unwrapped, and is not extractable';

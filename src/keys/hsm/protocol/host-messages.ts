@@ -1,0 +1,149 @@
+/**
+ * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message contains
+ * a key in clear; the key of a backup is wrapped like the storage key.
+ */
+import {
+  bytes,
+  checked,
+  flag,
+  list,
+  optional,
+  struct,
+  text,
+  u8,
+  u32,
+  u64,
+} from '../../../base/wire/codec.ts';
+import { define, empty } from '../../../base/wire/link.ts';
+import { HANDLE, isTime, LINEAGE } from './values.ts';
+
+/** A position in the log: the number of records, and the tag of the last one. */
+const position = { records: u64, tag: bytes } as const;
+
+const others = list(struct({ hsmId: text, changes: u64 }));
+
+/** How an HSM creates its store. Ignored if it already has one. */
+export const bootstraps = ['first', 'join', 'restore'] as const;
+export type Bootstrap = (typeof bootstraps)[number];
+
+/** The number of the last entry of the audit log, and the SHA-256 of its line, hexadecimal. */
+export const auditHead = struct({ sequence: u64, hash: text });
+
+/** A receipt is about 2 KiB, and a page must fit into a frame of 1 MiB. */
+export const EXPORTS_PAGE = 100;
+export const UNWRAPPED_PAGE = 500;
+
+// The server stores these lists, and a tenant's machine may be hostile.
+const exportId = checked(text, 'id of an export', (value) => /^[0-9a-f]{16}\/[0-9a-f]{64}$/.test(value));
+const handle = checked(text, 'handle', (value) => HANDLE.test(value));
+const lineage = checked(text, 'lineage', (value) => LINEAGE.test(value));
+
+export const exportList = struct({ exports: list(struct({ id: exportId, receipt: bytes }), EXPORTS_PAGE) });
+/** `created`: milliseconds since 1970. `origin` indexes keyOrigins. */
+export const unwrappedList = struct({
+  keys: list(struct({ handle, lineage, created: checked(u64, 'time', isTime), origin: u8 }), UNWRAPPED_PAGE),
+});
+
+/** Requests of the host. */
+export const toHsm = {
+  /**
+   * The first message, sent once.
+   * - `bootstrap` indexes bootstraps. `mode` applies to the first HSM of a cluster.
+   * - `mark`: this HSM's last rollback mark, with `records` 0 if there is none. If its store is older, the HSM halts.
+   * - `others`: `changes` from the other members' marks. This HSM is `behind` until it has received that many.
+   * - `device`: the name of the device that holds the cluster's keys.
+   */
+  start: define(
+    1,
+    struct({
+      clusterId: text,
+      hsmId: text,
+      bootstrap: u8,
+      mode: u8,
+      mark: struct(position),
+      others,
+      device: optional(text),
+    }),
+    empty,
+  ),
+  /**
+   * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`: the
+   * HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including this HSM.
+   * `exports`: how often keys were wrapped out, plus the keys that `unwrapped` lists and the receipts that await
+   * `exportsRecorded`.
+   */
+  describe: define(
+    2,
+    empty,
+    struct({
+      state: u8,
+      mode: u8,
+      reason: text,
+      csr: text,
+      clusterCertificate: text,
+      trustAnchor: text,
+      certificate: text,
+      identity: bytes,
+      mark: struct(position),
+      changes: u64,
+      members: list(text),
+      online: list(text),
+      users: u32,
+      keys: u32,
+      exports: u32,
+      activated: flag,
+      /** Why the cluster's device cannot be used; otherwise empty. */
+      deviceProblem: text,
+      audit: auditHead,
+    }),
+  ),
+  /** Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed it. */
+  initialize: define(3, struct({ certificate: text, trustAnchor: text }), empty),
+  /** Approves a joining member instead of an administrator. Allowed in unattended mode only. */
+  approveMember: define(4, struct({ hsmId: text, identity: bytes }), empty),
+  /** Removes a deleted HSM from the cluster, so that creating a key no longer requires it. */
+  removeMember: define(5, struct({ hsmId: text }), empty),
+  /** Whether an active member or a backup has all keys of this HSM, as far as the host knows. */
+  setHasReplica: define(6, struct({ hasReplica: flag }), empty),
+  /** Creates a backup and keeps it for `readBackup`, replacing any earlier one. */
+  backup: define(7, empty, struct({ size: u32, sha256: bytes, keys: u32 })),
+  readBackup: define(8, struct({ offset: u32, length: u32 }), struct({ part: bytes })),
+  /**
+   * Allowed in state `restoring`: the parts in order, then `restore`. `refused` if it is not a backup of the same
+   * family of clusters.
+   */
+  writeBackup: define(9, struct({ part: bytes }), empty),
+  restore: define(10, struct({ clusterCertificate: text }), empty),
+  /** Lines of the audit log, as for clients. */
+  readAudit: define(11, struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
+  /**
+   * Receipts of all exported keys, also of deleted ones: at most 100, in the order of ids, after the id `after`. They
+   * contain no secret. An erased HSM returns them until its process ends. One that was removed to free a quota is empty.
+   */
+  exports: define(13, struct({ after: text }), exportList),
+  /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */
+  unwrapped: define(14, struct({ after: text }), unwrappedList),
+  /** The server has durably recorded these receipts, so the HSM may remove those of deleted keys to free a quota. */
+  exportsRecorded: define(15, struct({ ids: list(text) }), empty),
+  /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
+  recheckOthers: define(20, struct({ others }), empty),
+  /** While the disk or the account is out of space, the audit log may grow only by a daily allowance. That bounds all files. */
+  setDiskLow: define(21, struct({ isLow: flag }), empty),
+  /** While clients are paused, the HSM has no connection with one, so it acknowledges no change. */
+  pauseClients: define(22, struct({ isPaused: flag }), empty),
+  /** Writes the counts of key uses and forgets every key. The process then ends. */
+  stop: define(12, empty, empty),
+} as const;
+
+/** Requests of the HSM. */
+export const toHost = {
+  /**
+   * The host MUST store the mark durably before it replies, and send it with the next `start`. The HSM acknowledges a
+   * change only after this reply.
+   */
+  mark: define(1, struct({ ...position, changes: u64 }), empty),
+  /** The HSM has entered another state; `describe` has the details. */
+  changed: define(2, struct({ state: u8 }), empty),
+  /** Requests a socket to the broker of the cluster's device, which arrives over IPC. Fails as `device` if there is none. */
+  broker: define(3, empty, empty),
+} as const;

@@ -1,0 +1,16 @@
+import type { Socket } from 'node:net';
+import { Link, type LinkErrors, type LinkOptions, type Table } from '../../../base/wire/link.ts';
+import { HsmError, type HsmErrorCode, hsmErrorCodes } from './errors.ts';
+
+const errors: LinkErrors<HsmErrorCode> = {
+  type: HsmError,
+  codes: new Map(hsmErrorCodes.entries()),
+  failed: 'the HSM failed',
+};
+
+/** A link to or from an HSM, its host or its broker. Its calls reject with HsmError. */
+export class HsmLink<Out extends Table> extends Link<Out, HsmErrorCode> {
+  constructor(socket: Socket, table: Out, options: LinkOptions) {
+    super(socket, table, errors, options);
+  }
+}

@@ -1,0 +1,136 @@
+/** The values in messages, and their limits. */
+import { bytes, flag, list, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
+
+/**
+ * The states of an HSM.
+ * - `uninitialized`: has a cluster key and its signing request.
+ * - `initialized`: has the cluster's certificate, and waits for `activate`.
+ * - `joining`: waits for approval by an administrator, then for the cluster's keys.
+ * - `restoring`: waits for a backup.
+ * - `locked`: the store is encrypted, and no key is in memory.
+ * - `behind`: unlocked, but still missing changes from other members.
+ * - `halted`: stopped. `reason` gives the cause and how to recover.
+ * - `zeroized`: erased.
+ */
+export const hsmStates = [
+  'uninitialized',
+  'initialized',
+  'joining',
+  'restoring',
+  'locked',
+  'behind',
+  'active',
+  'halted',
+  'zeroized',
+] as const;
+export type HsmState = (typeof hsmStates)[number];
+
+/** `attended`: only the unlock code opens the store. `unattended`: the server's seal opens it too. */
+export const modes = ['attended', 'unattended'] as const;
+export type Mode = (typeof modes)[number];
+
+/** The responses to tampering. `auto` erases the HSM if an active member or a backup has its keys, else halts it. */
+export const tamperAnswers = ['auto', 'zeroize-always', 'halt'] as const;
+export type TamperAnswer = (typeof tamperAnswers)[number];
+
+/** `appliance` is the user of the HSMs for replication. It is listed and cannot log in. */
+export const userRoles = ['admin', 'crypto-user', 'appliance'] as const;
+export type UserRole = (typeof userRoles)[number];
+
+/** A key has one usage (SP 800-57 part 1, section 5.2). `data` covers everything except wrapping and key stores. `public` is for objects without a secret. */
+export const keyUsages = ['data', 'kms', 'wrap', 'public'] as const;
+export type KeyUsage = (typeof keyUsages)[number];
+
+/**
+ * With any origin but `generated`, others may know the key although no receipt says so.
+ * - `generated`: by an HSM of the cluster.
+ * - `unwrapped`, `imported`: it existed elsewhere before, and arrived wrapped or in clear.
+ * - `derived`: by ECDH, so the peer can compute it.
+ * - `readable`: generated as extractable and not sensitive, so its owner can read it.
+ */
+export const keyOrigins = ['generated', 'unwrapped', 'imported', 'derived', 'readable'] as const;
+export type KeyOrigin = (typeof keyOrigins)[number];
+
+/**
+ * The HSMs' promise about a key (docs/internals/decisions/hsm-objects.md).
+ * - `never-leaves`: it was generated as not extractable.
+ * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's template says.
+ * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it came from.
+ */
+export const keyProtections = ['never-leaves', 'trusted-wrap', 'as-its-blob'] as const;
+export type KeyProtection = (typeof keyProtections)[number];
+
+/** The RSA mechanisms are those of KMS for imports. AES key wrap is RFC 3394, with padding RFC 5649. */
+export const wrapMechanisms = [
+  'RSAES_OAEP_SHA_256',
+  'RSA_AES_KEY_WRAP_SHA_256',
+  'AES_KW',
+  'AES_KWP',
+] as const;
+export type WrapMechanism = (typeof wrapMechanisms)[number];
+
+export const userInfo = { user: text, role: u8, failures: u32, sessions: u32 } as const;
+
+/** `position`: the last change of this member that is stored here. `online` includes this HSM itself. */
+export const memberInfo = {
+  hsmId: text,
+  identity: bytes,
+  approvedBy: text,
+  approved: u64,
+  online: flag,
+  position: u64,
+} as const;
+
+/**
+ * `lineage` names the material since it entered the cluster, and every copy has the same. `checkValue`: the first 3
+ * bytes of an encrypted zero block; for a public key, of its hash; empty for a key in a device.
+ * `exports`: how often the key was wrapped. `uses`:
+ * on this HSM, in total.
+ */
+export const keyInfo = {
+  handle: text,
+  label: text,
+  owner: text,
+  usage: u8,
+  origin: u8,
+  extractable: flag,
+  neverExtractable: flag,
+  created: u64,
+  lineage: text,
+  checkValue: bytes,
+  sharedWith: list(text),
+  exports: u32,
+  uses: u64,
+} as const;
+
+/** CloudHSM user guide, "Quotas": user names of 31, passwords of 7 to 32 characters; 1,024 users; 900 connections. */
+export const USER_NAME = /^[a-zA-Z0-9_.@-]{1,31}$/;
+export const PASSWORD = /^[\x20-\x7e]{7,32}$/;
+export const LABEL = /^[\x20-\x7e]{1,126}$/;
+export const HANDLE = /^[0-9a-f]{16}$/;
+export const LINEAGE = /^[0-9a-f]{32}$/;
+/** Whether this is a number of milliseconds since 1970 that can be shown as a date. */
+export const isTime = (time: number): boolean =>
+  Number.isInteger(time) && time >= 0 && time < Date.UTC(10_000);
+export const DEVICE_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/;
+export const MAX_PIN = 256;
+export const MAX_USERS = 1024;
+/** The stored objects of a cluster, including certificates. */
+export const MAX_KEYS = 3300;
+export const MAX_OBJECTS_OF_SESSION = 1024;
+export const MAX_SESSION_OBJECTS_OF_USER = 4096;
+export const MAX_SESSION_OBJECTS = 8192;
+/** The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup. */
+export const MAX_OBJECT_SIZE = 8 * 1024;
+export const MAX_LABEL_SIZE = 1024;
+export const MAX_EXPORTS = 10_000;
+export const MAX_EXPORTS_OF_KEY = 100;
+/** Every stored key has room for the receipts of this many recipients, outside the quota of its owner. */
+export const RESERVED_EXPORTS_OF_KEY = 2;
+/** The crypto users have equal quotas of the other receipts, of at most MAX_EXPORTS_OF_USER. */
+export const MAX_UNRESERVED_EXPORTS = MAX_EXPORTS - RESERVED_EXPORTS_OF_KEY * MAX_KEYS;
+export const MAX_EXPORTS_OF_USER = 1000;
+/** Receipts that tell the custody report nothing new are stored only within this part of a quota, and while the key has few. */
+export const ROUTINE_PART_OF_QUOTA = 1 / 5;
+export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
+export const MAX_SESSIONS = 900;

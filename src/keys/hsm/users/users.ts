@@ -1,0 +1,100 @@
+/** Users, and the check of their passwords. */
+import { randomBytes } from 'node:crypto';
+import type { ValueOf } from '../files/objects.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { MAX_USERS, PASSWORD, USER_NAME, type UserRole, userRoles } from '../protocol/values.ts';
+import type { UnlockedHsm } from '../unlocked-hsm.ts';
+import { LoginLimit } from './login-limit.ts';
+import { isPassword, isRandomPassword, newVerifier, noPassword } from './passwords.ts';
+import { WrongCredentials } from './wrong-credentials.ts';
+
+export type User = ValueOf<'user'>;
+
+const newVersion = (): string => randomBytes(8).toString('hex');
+
+/** Validates the syntax of a user name and a password. Throws `refused`. */
+export function checkCredentials(user: string, password: string): void {
+  if (!USER_NAME.test(user))
+    throw new HsmError('refused', 'a user name must have 1 to 31 letters, digits or _.@-');
+  if (!PASSWORD.test(password))
+    throw new HsmError('refused', 'a password must have 7 to 32 printable ASCII characters');
+}
+
+/** Builds a user object with a new password version, without storing it. Rejects with `busy`. */
+export async function newUser(role: UserRole, password: string): Promise<User> {
+  return { role: userRoles.indexOf(role), version: newVersion(), ...(await newVerifier(password)) };
+}
+
+/** Returns the user with a verifier that no password matches. */
+export const withoutPassword = ({ role }: User): User => ({ role, version: newVersion(), ...noPassword() });
+
+/** The client that logs in. */
+export interface HsmCaller {
+  /** Its address (base/net/connection-limit.ts, `sourceOf`). */
+  readonly source: string;
+  /** The client has proved that it has the unlock code, so wrong passwords of others do not delay it. */
+  readonly hasUnlockCode: boolean;
+}
+
+/** Looks up and authenticates users. Failed logins are rate limited and audited. */
+export class Users {
+  readonly #hsm: UnlockedHsm;
+  readonly #limit = new LoginLimit();
+  readonly #wrong: WrongCredentials;
+  /** Consecutive failed logins by user, counted on this HSM since it was unlocked. */
+  readonly #failures = new Map<string, number>();
+  /** Passwords of unknown users are checked against this verifier, so that they take the same time. */
+  readonly #noUser = noPassword();
+
+  constructor(hsm: UnlockedHsm) {
+    this.#hsm = hsm;
+    this.#wrong = new WrongCredentials('LOGIN', () => hsm.audit);
+  }
+
+  /** Throws `user-not-found`. */
+  get(name: string): User {
+    const user = this.#find(name);
+    if (user === undefined) throw new HsmError('user-not-found', `there is no user ${name}`);
+    return user;
+  }
+
+  failures(name: string): number {
+    return this.#failures.get(name) ?? 0;
+  }
+
+  /** Throws `full`. */
+  requireQuota(): void {
+    if (this.#hsm.vault.count('user') >= MAX_USERS) throw new HsmError('full', 'there are 1,024 users');
+  }
+
+  /**
+   * Returns the user. An unknown user gets the same answer after the same work as a wrong password. Rejects with
+   * `wrong-credential`, `too-many-tries`, `busy`.
+   */
+  async authenticate(name: string, password: string, { source, hasUnlockCode }: HsmCaller): Promise<User> {
+    let user = this.#find(name);
+    const check = (): Promise<boolean> => {
+      user = this.#find(name);
+      return isPassword(password, user ?? this.#noUser);
+    };
+    const isRight =
+      isRandomPassword(password, user ?? this.#noUser) ||
+      (hasUnlockCode ? await check() : await this.#limit.run(source, check));
+    // The password may have been changed while it was checked.
+    if (isRight && user !== undefined && this.#find(name)?.version === user.version) {
+      this.#failures.delete(name);
+      return user;
+    }
+    if (user !== undefined) this.#failures.set(name, this.failures(name) + 1);
+    throw this.#wrong.count('user name or password is wrong', user && name);
+  }
+
+  /** Writes the pending count of failed logins to the audit log. */
+  close(): void {
+    this.#wrong.report();
+  }
+
+  #find(name: string): User | undefined {
+    return this.#hsm.vault.get('user', name);
+  }
+}

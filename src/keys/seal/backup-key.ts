@@ -1,0 +1,49 @@
+/** Opens the seal for a command that reads a backup, where no server is running. */
+import { dirname } from 'node:path';
+import { assertDefined } from '../../base/ids.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { SealError } from './file/error.ts';
+import { ServerSeal } from './server-seal.ts';
+import { type BackupKey, type SealState, slotInWords } from './state.ts';
+
+export type FindShares = (state: SealState) => Promise<readonly string[]>;
+
+/**
+ * Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may stay closed.
+ * A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default is beside the seal.
+ */
+export async function tryToOpen(
+  settings: Settings,
+  findShares: FindShares,
+  data = dirname(settings.seal),
+): Promise<ServerSeal> {
+  const seal = new ServerSeal(settings.seal, () => ({ ...settings, data }));
+  if (!seal.isOpen) await seal.tryPrograms();
+  for (const share of seal.isOpen ? [] : await findShares(seal.describe()))
+    if (!seal.isOpen) await seal.call({ call: 'share', share });
+  return seal;
+}
+
+/** Rejects with SealError if no slot opens the seal. Its message begins with `need`. */
+export async function requireOpenSeal(
+  settings: Settings,
+  findShares: FindShares,
+  need: string,
+  data?: string,
+): Promise<ServerSeal> {
+  const seal = await tryToOpen(settings, findShares, data);
+  if (seal.isOpen) return seal;
+  const slots = seal.describe().Slots.map((slot) => {
+    const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;
+    return `\n  ${slotInWords(slot)}: ${problem}`;
+  });
+  throw new SealError('refused', `${need}, and no slot opened ${settings.seal}:${slots.join('')}`);
+}
+
+/** The seal MUST be open. */
+export const backupKeyFrom = async (seal: ServerSeal): Promise<BackupKey> =>
+  assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
+
+/** Rejects with SealError if no slot opens the seal. */
+export const openBackupKey = async (settings: Settings, findShares: FindShares): Promise<BackupKey> =>
+  backupKeyFrom(await requireOpenSeal(settings, findShares, 'A backup in a bucket is encrypted'));

@@ -1,0 +1,164 @@
+/** Builds changed seals. Each function proves that the result can be opened, and none writes a file. */
+import { timingSafeEqual } from 'node:crypto';
+import { messageOf } from '../../base/errors.ts';
+import {
+  closeSeal,
+  newFileSlot,
+  newSalt,
+  type ProgramSlot,
+  type SealDocument,
+  type SealHeader,
+  type SealKeys,
+  type Slot,
+  wrapRoot,
+} from './file/document.ts';
+import { SealError } from './file/error.ts';
+import { requireOpened } from './file/file.ts';
+import { newQuorumSlot } from './file/quorum.ts';
+import { newSealKeys } from './file/root-keys.ts';
+import { runSlotProgram, type SealSettings, SLOT_KEY_SIZE } from './program.ts';
+import type { NewSlot, SealChange } from './state.ts';
+
+export interface OpenSeal {
+  readonly seal: SealDocument;
+  readonly keys: SealKeys;
+}
+
+export const closed = (header: SealHeader, keys: SealKeys): OpenSeal => ({
+  seal: closeSeal(header, keys),
+  keys,
+});
+
+/** Rejects with SealError. */
+export function changeSeal(open: OpenSeal, asked: SealChange, settings: SealSettings): Promise<OpenSeal> {
+  if (asked.change === 'add') return addSlot(open, asked.slot, settings);
+  return asked.change === 'remove' ? removeSlot(open, asked.id, settings) : rotate(open, settings);
+}
+
+/** Returns the seal of a new data folder whose only slot is a program's. */
+export async function firstSeal(kind: ProgramSlot['kind'], settings: SealSettings): Promise<OpenSeal> {
+  const keys = newSealKeys();
+  const slot = await newProgramSlot({ kind, isOffDisk: false }, keys, settings);
+  return closed({ generation: 1, slots: [slot], removed: [] }, keys);
+}
+
+/** Opens a seal by the program of a slot. Rejects with SealError. */
+export async function openByProgram(
+  seal: SealDocument,
+  slot: ProgramSlot,
+  settings: SealSettings,
+  signal?: AbortSignal,
+): Promise<SealKeys> {
+  return requireOpened(seal, slot, await runSlotProgram(slot, settings, signal));
+}
+
+/** A setting names one program, so a new slot of that kind replaces the old one. */
+async function addSlot({ seal, keys }: OpenSeal, asked: NewSlot, settings: SealSettings): Promise<OpenSeal> {
+  const slot = await newSlot(asked, { seal, keys }, settings);
+  const { slots, removed } = withoutSlot(seal, slot.id);
+  return closed({ ...seal, slots: [...slots, slot], removed }, keys);
+}
+
+async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealSettings): Promise<Slot> {
+  const { Kind: kind, OffDisk: isOffDisk = false, Threshold: threshold = 0, Custodians = [] } = asked;
+  if (kind === 'file') return newFileSlot(keys.root);
+  if (kind !== 'quorum') return newProgramSlot({ kind, isOffDisk }, keys, settings);
+  const earlier = [...seal.slots, ...seal.removed].filter((each) => each.kind === kind).length;
+  const custodians = Custodians.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
+  return newQuorumSlot({ id: `quorum-${earlier + 1}`, threshold, isProved: false }, custodians, keys.root);
+}
+
+/** Runs the program again, to prove that it repeats its key, and a command once more with another salt. */
+async function newProgramSlot(
+  { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
+  { root }: SealKeys,
+  settings: SealSettings,
+): Promise<ProgramSlot> {
+  const salt = newSalt();
+  const printed: Buffer[] = [];
+  const run = async (input: Partial<ProgramSlot>): Promise<Buffer> => {
+    const output = await runSlotProgram({ kind, salt, ...input }, settings);
+    printed.push(output);
+    return output;
+  };
+  try {
+    const first = await run({});
+    const key = kind === 'command' ? first : first.subarray(0, SLOT_KEY_SIZE);
+    const device = kind === 'command' ? {} : { deviceWrapped: first.toString('base64', SLOT_KEY_SIZE) };
+    if (!isSameKey(key, await run(device)))
+      throw new Error('its program printed two different keys for the same salt');
+    const isFixed = kind === 'command' && isSameKey(key, await run({ salt: newSalt() }));
+    return { id: kind, kind, isOffDisk, isFixed, ...device, ...wrapRoot(key, salt, root) };
+  } catch (error) {
+    throw new SealError('refused', `The slot ${kind} cannot be created: ${messageOf(error)}.`, error);
+  } finally {
+    for (const key of printed) key.fill(0);
+  }
+}
+
+const isSameKey = (a: Buffer, b: Buffer): boolean => a.length === b.length && timingSafeEqual(a, b);
+
+async function removeSlot({ seal, keys }: OpenSeal, id: string, settings: SealSettings): Promise<OpenSeal> {
+  const rest = withoutSlot(seal, id);
+  const problems: string[] = [];
+  for (const slot of rest.slots) {
+    const problem = await problemOf(seal, slot, settings);
+    if (problem === undefined) return closed({ ...seal, ...rest }, keys);
+    problems.push(`${slot.id}: ${problem}`);
+  }
+  const advice = problems.join('; ') || 'add another one first';
+  throw new SealError(
+    'refused',
+    `The slot ${id} stays, because no other slot is proved to open (${advice}).`,
+  );
+}
+
+function withoutSlot(
+  { slots, removed, generation }: SealHeader,
+  id: string,
+): Pick<SealHeader, 'slots' | 'removed'> {
+  const gone = slots.filter((slot) => slot.id === id).map((slot) => formerSlot(slot, generation));
+  return { slots: slots.filter((slot) => slot.id !== id), removed: [...removed, ...gone] };
+}
+
+export const formerSlot = (slot: Slot, generation: number): SealHeader['removed'][number] => ({
+  id: slot.id,
+  kind: slot.kind,
+  generation,
+  isOffDisk: 'isOffDisk' in slot && slot.isOffDisk,
+});
+
+/** Returns why the slot cannot be relied on now, or undefined if it can. */
+async function problemOf(
+  seal: SealDocument,
+  slot: Slot,
+  settings: SealSettings,
+): Promise<string | undefined> {
+  if (slot.kind === 'file') return undefined;
+  if (slot.kind === 'quorum')
+    return slot.isProved
+      ? undefined
+      : `${slot.threshold} of its custodians must run \`lockholm seal unseal\` once`;
+  return openByProgram(seal, slot, settings).then(() => undefined, messageOf);
+}
+
+/** Gives every slot a new key. New shares are encrypted to the same recipients, so no custodian has to be present. */
+async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings): Promise<OpenSeal> {
+  const keys = newSealKeys(before);
+  const slots: Slot[] = [];
+  for (const slot of seal.slots) {
+    if (slot.kind === 'file') slots.push(newFileSlot(keys.root));
+    else if (slot.kind === 'quorum') slots.push(await newQuorumSlot(slot, slot.shares, keys.root));
+    else {
+      // Otherwise a changed setting would move the slot to another program unnoticed.
+      const problem = await problemOf(seal, slot, settings);
+      if (problem !== undefined)
+        throw new SealError(
+          'refused',
+          `The slot ${slot.id} does not open (${problem}). Repair or remove it first.`,
+        );
+      slots.push(await newProgramSlot(slot, keys, settings));
+    }
+  }
+  return closed({ ...seal, generation: seal.generation + 1, slots }, keys);
+}

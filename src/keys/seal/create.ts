@@ -1,0 +1,32 @@
+import { accessSync, constants, existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { Settings } from '../../server/settings/settings.ts';
+import { firstSeal } from './changes.ts';
+import { encodeDocument } from './file/document.ts';
+import { checkSealFolder, createSealFile } from './file/file.ts';
+
+/** Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in clear. */
+export async function createSeal(settings: Settings): Promise<void> {
+  const { seal: path, sealCommand, sealPkcs11 } = settings;
+  requireSealFolder(path);
+  if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
+  const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
+  createSealFile(path, encodeDocument(seal));
+}
+
+/** Throws unless the seal's folder is usable. It is never created, because it may be on an unmounted disk. */
+export function requireSealFolder(seal: string): void {
+  checkSealFolder(dirname(seal));
+  if (!existsSync(dirname(seal)))
+    throw new Error(`The folder ${dirname(seal)} for the seal does not exist: create it, or mount its disk.`);
+  try {
+    accessSync(dirname(seal), constants.W_OK | constants.X_OK);
+  } catch (cause) {
+    const isReadOnly = (cause as NodeJS.ErrnoException).code === 'EROFS';
+    throw new Error(
+      `The seal cannot be created, because the folder ${dirname(seal)} ` +
+        (isReadOnly ? 'is on a read-only file system.' : `is not writable by user ${process.getuid?.()}.`),
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,162 @@
+/** A seal with slots, each of which wraps the root key: docs/internals/formats/seal-file.md, "Version 2". */
+import { createHash, createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
+import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { keyHandle } from '../../engine/key-handle.ts';
+
+/** Binary members are base64, and times are milliseconds since the epoch. */
+interface Wrapped {
+  readonly salt: string;
+  readonly wrapped: string;
+}
+export interface FileSlot extends Wrapped {
+  readonly id: string;
+  readonly kind: 'file';
+  readonly key: string;
+}
+/** A program prints the slot's key. */
+export interface ProgramSlot extends Wrapped {
+  readonly id: string;
+  readonly kind: 'command' | 'pkcs11';
+  /** In a pkcs11 slot, the slot's key as the device wrapped it. */
+  readonly deviceWrapped?: string;
+  /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
+  readonly isFixed: boolean;
+  /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
+  readonly isOffDisk: boolean;
+}
+export interface Custodian {
+  readonly name: string;
+  readonly recipient: string;
+}
+export interface QuorumSlot extends Wrapped {
+  readonly id: string;
+  readonly kind: 'quorum';
+  readonly threshold: number;
+  readonly shares: readonly (Custodian & { readonly encrypted: string; readonly sha256: string })[];
+  /** Whether its custodians have opened it once. */
+  readonly isProved: boolean;
+}
+export type Slot = FileSlot | ProgramSlot | QuorumSlot;
+
+export interface SealHeader {
+  /** It starts at 1, and rises with each rotation. */
+  readonly generation: number;
+  /** When the last rotation was completed. */
+  readonly rotated?: number;
+  readonly slots: readonly Slot[];
+  /** A copy of the seal that has such a slot still opens the root key of that generation. */
+  readonly removed: readonly {
+    readonly id: string;
+    readonly kind: Slot['kind'];
+    readonly generation: number;
+    readonly isOffDisk: boolean;
+  }[];
+}
+export interface SealDocument extends SealHeader, Wrapped {
+  readonly v: 2;
+}
+
+/** The secrets in an opened seal. */
+export interface SealKeys {
+  readonly root: KeyObject;
+  /** The root key that is being replaced. It is present only during a rotation. */
+  readonly former?: KeyObject;
+  /** The host secrets of the HSM families that were created under earlier root keys. */
+  readonly hostSecrets: ReadonlyMap<string, KeyObject>;
+}
+
+const SALT_SIZE = 32;
+const NO_DATA = Buffer.alloc(0);
+const slotLabel = kdfLabel('lockholm/seal-slot/1', SALT_SIZE);
+const contentLabel = kdfLabel('lockholm/seal-content/1', SALT_SIZE);
+
+export const newSalt = (): string => randomBytes(SALT_SIZE).toString('base64');
+const decode = (text: string): Buffer => Buffer.from(text, 'base64');
+
+/** Each salt is used once, so the nonce is fixed. Erases the plaintext. */
+function wrap(key: KeyObject, label: Label, salt: string, aad: Buffer, plaintext: Buffer): Wrapped {
+  const { ciphertext, tag } = gcmEncrypt(
+    keyHandle(derive(key, label, decode(salt))),
+    FIXED_NONCE,
+    aad,
+    plaintext,
+  );
+  plaintext.fill(0);
+  return { salt, wrapped: Buffer.concat([ciphertext, tag]).toString('base64') };
+}
+
+const unwrap = (key: KeyObject, label: Label, { salt, wrapped }: Wrapped, aad: Buffer): Buffer | undefined =>
+  gcmOpen(keyHandle(derive(key, label, decode(salt))), FIXED_NONCE, aad, decode(wrapped));
+
+/** Wraps the root key for a slot. `salt` MUST be new. */
+export const wrapRoot = (slotKey: Uint8Array, salt: string, root: KeyObject): Wrapped =>
+  wrap(createSecretKey(slotKey), slotLabel, salt, NO_DATA, root.export());
+
+export function newFileSlot(root: KeyObject): FileSlot {
+  const key = randomBytes(32);
+  return { id: 'file', kind: 'file', key: key.toString('base64'), ...wrapRoot(key, newSalt(), root) };
+}
+
+const headerData = ({ generation, rotated, slots, removed }: SealHeader): Buffer =>
+  Buffer.from(canonicalJson({ generation, ...(rotated !== undefined && { rotated }), slots, removed }));
+
+/** Encrypts the keys. The header is authenticated too, so that a rotation cannot be made to serve a planted slot. */
+export function closeSeal(header: SealHeader, { root, former, hostSecrets }: SealKeys): SealDocument {
+  const encode = (key: KeyObject): string => key.export().toString('base64');
+  const content = JSON.stringify({
+    former: former && encode(former),
+    hostSecrets: Array.from(hostSecrets, ([family, secret]) => [family, encode(secret)]),
+  });
+  return {
+    v: 2,
+    ...header,
+    ...wrap(root, contentLabel, newSalt(), headerData(header), Buffer.from(content)),
+  };
+}
+
+export const hasRootKey = (seal: SealDocument, root: KeyObject): boolean =>
+  unwrap(root, contentLabel, seal, headerData(seal))?.fill(0) !== undefined;
+
+/** Returns `wrong-key` if the key is not the slot's, and `altered` if the seal was edited. */
+export function openSlot(
+  seal: SealDocument,
+  slot: Slot,
+  slotKey: Uint8Array,
+): SealKeys | 'wrong-key' | 'altered' {
+  const raw = unwrap(createSecretKey(slotKey), slotLabel, slot, NO_DATA);
+  if (raw === undefined) return 'wrong-key';
+  const root = keyHandle(raw);
+  const content = unwrap(root, contentLabel, seal, headerData(seal));
+  if (content === undefined) return 'altered';
+  const { former, hostSecrets } = JSON.parse(content.toString()) as {
+    former?: string;
+    hostSecrets: [string, string][];
+  };
+  content.fill(0);
+  return {
+    root,
+    ...(former !== undefined && { former: keyHandle(decode(former)) }),
+    hostSecrets: new Map(hostSecrets.map(([family, secret]) => [family, keyHandle(decode(secret))])),
+  };
+}
+
+export function encodeDocument(seal: SealDocument): string {
+  return `${JSON.stringify({ ...seal, checksum: checksumOf(seal) }, null, 2)}\n`;
+}
+
+/** Returns `torn` for a damaged seal, and `format` for a file of another kind or version. */
+export function parseDocument(text: string): SealDocument | 'torn' | 'format' {
+  try {
+    const { checksum, ...seal } = JSON.parse(text) as SealDocument & { checksum: string };
+    if (seal.v !== 2) return 'format';
+    return checksum === checksumOf(seal) ? seal : 'torn';
+  } catch {
+    return text.includes('"slots"') ? 'torn' : 'format';
+  }
+}
+
+/** It detects damage before any slot is tried. */
+const checksumOf = (seal: SealDocument): string =>
+  createHash('sha256').update(canonicalJson(seal)).digest('hex');

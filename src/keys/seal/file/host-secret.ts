@@ -1,0 +1,21 @@
+/**
+ * The host secret opens the unattended HSMs of one family of clusters (docs/internals/formats/hsm-store.md, "Wraps"). It is
+ * derived from the root key by SP 800-108r1 with label `lockholm/hsm-host-secret/1` and SHA-256 of the family's name as
+ * context, so that a compromised HSM reveals nothing about another family's secret.
+ */
+import { createHash } from 'node:crypto';
+import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { keyHandle } from '../../engine/key-handle.ts';
+import type { SealKeys } from './document.ts';
+
+const label = kdfLabel('lockholm/hsm-host-secret/1', 32);
+
+/** Returns the family's 32-byte secret, which the caller erases. */
+export const hostSecretOf = ({ root, former = root, hostSecrets }: SealKeys, family: string): Buffer =>
+  hostSecrets.get(family)?.export() ?? derive(former, label, createHash('sha256').update(family).digest());
+
+/** Ends a rotation: drops the former root key, and keeps the secrets that these families derived from it. */
+export function dropFormerRoot(keys: SealKeys, families: readonly string[]): SealKeys {
+  const kept = families.map((family) => [family, keyHandle(hostSecretOf(keys, family))] as const);
+  return { root: keys.root, hostSecrets: new Map([...keys.hostSecrets, ...kept]) };
+}

@@ -1,0 +1,60 @@
+/**
+ * A seal belongs to one server. If a new server adopted the seal of another, as after a mistyped `--data`, a rotation
+ * there would replace the file, and the other server could not start again. So each server adds its data folder to a
+ * note beside the seal. A first start refuses a seal that is in use. A restored copy may share it, but neither server
+ * can rotate it until the other's data is gone.
+ */
+
+import { appendFileSync, existsSync, readFileSync, realpathSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { storePath } from '../../base/files/data-files.ts';
+import { SealError } from './file/error.ts';
+
+/** The note has a line with the path of each data folder that has used the seal. */
+export const usersNotePath = (seal: string): string => `${seal}.used-by`;
+
+const hasData = (folder: string): boolean => existsSync(storePath(folder));
+
+/** A seal in a data folder is used by that folder, and has no note. */
+function listUsers(seal: string): readonly string[] {
+  if (hasData(dirname(seal))) return [dirname(seal)];
+  const note = usersNotePath(seal);
+  return existsSync(note) ? readFileSync(note, 'utf8').split('\n').filter(Boolean) : [];
+}
+
+/** Throws unless a new server may use the seal. */
+export function requireUnusedSeal(seal: string, data: string): void {
+  const [user] = existsSync(seal) ? listUsers(seal) : [];
+  if (user === undefined) return;
+  const note = usersNotePath(seal);
+  throw new Error(
+    `${data} has no data, but the seal ${seal} belongs to a server, which ran in ${user}. Check --data, and that its ` +
+      'disk is mounted; if the data is lost, restore a backup. A new server needs a seal of its own: name another with --seal' +
+      (existsSync(note) ? `, or remove ${note} if no data or backup needs this one.` : '.'),
+  );
+}
+
+/** Throws SealError if a rotation would keep the server of another data folder from starting. */
+export function requireSoleUser(seal: string, data: string): void {
+  const other = listUsers(seal).find((user) => hasData(user) && realpathSync(user) !== realpathSync(data));
+  if (other !== undefined)
+    throw new SealError(
+      'refused',
+      `${other} uses the same seal, and could not start after a rotation. Erase that folder if it is no longer needed, ` +
+        `or start this server with its own copy of ${seal}.`,
+    );
+}
+
+/**
+ * Records that a server has data under the seal. A failure does not stop the server: the usual cause is a read-only
+ * folder, where no rotation can replace the seal either, and each start tries again.
+ */
+export function recordSealUser(seal: string, data: string): void {
+  if (dirname(seal) === data || hasData(dirname(seal))) return;
+  try {
+    if (!listUsers(seal).includes(data))
+      appendFileSync(usersNotePath(seal), `${data}\n`, { mode: 0o600, flush: true });
+  } catch {
+    // See above.
+  }
+}

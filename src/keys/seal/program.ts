@@ -1,0 +1,110 @@
+/** Runs the program that prints the key of a slot. Only the settings name it, never the seal or a call. */
+
+import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { programFile } from '../../base/program-file.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import type { ProgramSlot } from './file/document.ts';
+import { SealError } from './file/error.ts';
+
+export type SealSettings = Pick<Settings, 'data' | 'sealCommand' | 'sealPkcs11'>;
+
+const TIMEOUT_MS = 30_000;
+export const SLOT_KEY_SIZE = 32;
+const MAX_KEY_SIZE = 4096;
+/** EX_NOPERM of sysexits.h. It means that a credential was refused, and that another attempt may lock it. */
+export const EXIT_DENIED = 77;
+
+type Input = Pick<ProgramSlot, 'kind' | 'salt' | 'deviceWrapped'>;
+
+/** The error of each setting whose program exited with `EXIT_DENIED`. */
+const denials = new Map<string | null, SealError>();
+
+function commandOf(
+  { kind, deviceWrapped }: Input,
+  { data, sealCommand, sealPkcs11 }: SealSettings,
+): readonly [string, ...string[]] {
+  if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
+  if (kind === 'pkcs11' && sealPkcs11 !== null) {
+    const args = [
+      sealPkcs11,
+      join(data, 'seal-pin-refused'),
+      ...(deviceWrapped === undefined ? [] : [deviceWrapped]),
+    ];
+    return [
+      process.execPath,
+      '--disable-sigusr1',
+      '--no-warnings',
+      programFile('keys/seal/device-main'),
+      ...args,
+    ];
+  }
+  throw new SealError('unavailable', `the setting seal-${kind} is missing`);
+}
+
+/** Returns the key for a salt. The caller erases it. Rejects with SealError. A denied program is not run again. */
+export async function runSlotProgram(
+  slot: Input,
+  settings: SealSettings,
+  signal?: AbortSignal,
+): Promise<Buffer> {
+  const setting = slot.kind === 'command' ? settings.sealCommand : settings.sealPkcs11;
+  const denial = denials.get(setting);
+  if (denial !== undefined) throw denial;
+  const [file, ...args] = commandOf(slot, settings);
+  const child = spawn(file, args, {
+    env: { ...process.env, SEAL_SALT: slot.salt },
+    stdio: slot.kind === 'command' ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'ignore', 'pipe', 'pipe'],
+    detached: true,
+  });
+  const output = (child.stdout ?? child.stdio[3]) as Readable;
+  const key = Buffer.alloc(MAX_KEY_SIZE);
+  let size = 0;
+  let errors = '';
+  const { promise, resolve } = Promise.withResolvers<number | string>();
+  output.on('data', (chunk: Buffer) => {
+    if (size + chunk.length > MAX_KEY_SIZE) resolve(`printed more than ${MAX_KEY_SIZE} bytes`);
+    else size += chunk.copy(key, size);
+    chunk.fill(0);
+  });
+  child.stderr?.on('data', (chunk: Buffer) => {
+    errors = (errors + chunk.toString()).slice(-300);
+  });
+  child.on('error', ({ message }) => resolve(`cannot be started: ${message}`));
+  child.on('close', (code, killedBy) => resolve(code ?? `ended with ${killedBy}`));
+  const timer = setTimeout(resolve, TIMEOUT_MS, `did not finish in ${TIMEOUT_MS / 1000} seconds`);
+  const abort = (): void => resolve('was stopped');
+  signal?.addEventListener('abort', abort);
+  const end = await promise;
+  clearTimeout(timer);
+  signal?.removeEventListener('abort', abort);
+  if (end === 0 && size >= SLOT_KEY_SIZE) return key.subarray(0, size);
+
+  key.fill(0);
+  if (typeof end === 'string') killGroup(child.pid);
+  for (const stream of [output, child.stderr]) stream?.destroy();
+  const what =
+    end === 0
+      ? `printed fewer than ${SLOT_KEY_SIZE} bytes`
+      : typeof end === 'number'
+        ? `exited with ${end}`
+        : end;
+  const reason = printable(errors.trim().split('\n').at(-1) ?? '');
+  // The program of a device is not the operator's, so its own reason is enough.
+  const isExplained = slot.kind === 'pkcs11' && typeof end === 'number' && end !== 0 && reason !== '';
+  const problem = isExplained ? reason : `its program ${what}${reason && `: ${reason}`}`;
+  const retry = end === EXIT_DENIED ? '; it is not tried again until the server is restarted' : '';
+  const error = new SealError('unavailable', problem + retry);
+  if (end === EXIT_DENIED) denials.set(setting, error);
+  throw error;
+}
+
+function killGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL');
+  } catch {
+    // The group has ended already.
+  }
+}

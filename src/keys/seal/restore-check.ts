@@ -1,0 +1,57 @@
+/** Tells a restore whether the server will start with the seal that the operator has named. */
+
+import { existsSync } from 'node:fs';
+import type { Settings } from '../../server/settings/settings.ts';
+import { type FindShares, tryToOpen } from './backup-key.ts';
+import { SealError } from './file/error.ts';
+import { opensDomainState } from './file/opens-domain.ts';
+import { retiredPath, type ServerSeal } from './server-seal.ts';
+import type { SealedPoint } from './state.ts';
+
+/**
+ * Rejects with SealError if the seal does not open the point. A restore from a folder needs no seal, custodians or
+ * devices. So the result is `absent` if there is no file yet, and `closed` if only its generation could be compared.
+ */
+export async function requireSealOpens(
+  settings: Settings,
+  point: SealedPoint,
+  findShares: FindShares,
+): Promise<'opens' | 'absent' | 'closed'> {
+  if (!existsSync(settings.seal)) return 'absent';
+  const seal = await tryToOpen(settings, findShares);
+  await requireOpensPoint(settings, seal, point);
+  return seal.isOpen ? 'opens' : 'closed';
+}
+
+/** Like `requireSealOpens`, for a seal that is loaded already. */
+export async function requireOpensPoint(
+  settings: Settings,
+  seal: ServerSeal,
+  point: SealedPoint,
+): Promise<void> {
+  if (mayOpen(seal, point)) return;
+  throw new SealError(
+    'refused',
+    `${settings.seal} does not open the point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was changed.`,
+  );
+}
+
+/** Looks for the right seal among those that a rotation leaves side by side. */
+async function findAdvice(settings: Settings, point: SealedPoint): Promise<string> {
+  const current = settings.seal.replace(/\.generation-\d+$/, '');
+  for (const path of [current, retiredPath(current, point.generation)]) {
+    if (path === settings.seal || !existsSync(path)) continue;
+    const other = await tryToOpen({ ...settings, seal: path }, async () => []);
+    if (mayOpen(other, point))
+      return `${path} ${other.isOpen ? 'does' : 'is of the right generation'}: name it with --seal`;
+  }
+  return `Name generation ${point.generation} of the seal of its server with --seal`;
+}
+
+/** A seal of the next generation has the former root key too, until its rotation is complete. */
+function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedPoint): boolean {
+  if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
+  const { Generation, Rotated } = seal.describe();
+  const isRotating = Rotated === undefined || Date.parse(Rotated) <= time;
+  return Generation === generation || (isRotating && Generation === generation + 1);
+}

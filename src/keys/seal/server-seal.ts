@@ -1,0 +1,283 @@
+/** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
+
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram } from './changes.ts';
+import { backupKeyOf } from './file/backup-key.ts';
+import { encodeDocument, hasRootKey, type SealDocument, type SealKeys, type Slot } from './file/document.ts';
+import { SealError } from './file/error.ts';
+import {
+  type LoadedSeal,
+  loadSeal,
+  openByFile,
+  replaceSealFile,
+  requireOpened,
+  requireReplaceable,
+} from './file/file.ts';
+import { dropFormerRoot } from './file/host-secret.ts';
+import { ShareCollector } from './file/quorum.ts';
+import { requireSoleUser } from './owner.ts';
+import type { SealSettings } from './program.ts';
+import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from './state.ts';
+
+export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
+
+export class ServerSeal {
+  readonly #path: string;
+  /** Reads the settings again, and so throws while their file is invalid. */
+  readonly #settings: () => SealSettings;
+  readonly #data: string;
+  readonly #calls = new TaskQueue();
+  readonly #shares = new ShareCollector();
+  readonly #problems = new Map<string, string>();
+  #loaded: LoadedSeal;
+  /** The keys of a seal without a file slot. With one, they are read from the file whenever they are needed. */
+  #held: SealKeys | undefined;
+  /** It is kept, because the front must be able to restart after the seal's file was taken away. */
+  #backupKey: BackupKey | undefined;
+  #openedBy: SealState['OpenedBy'];
+  #isRotating = false;
+  #prepared: OpenSeal | undefined;
+  readonly #nextPath: string | undefined;
+  #next: SealState['Next'];
+
+  /**
+   * Reads the seal, and opens it if it has a file slot. Throws SealError.
+   * With `nextPath`, changes are written there, and take effect only at a start that is given that file.
+   */
+  constructor(path: string, settings: () => SealSettings, nextPath?: string) {
+    this.#nextPath = nextPath;
+    this.#path = path;
+    this.#settings = settings;
+    const { seal, sha256 } = loadSeal(path);
+    this.#loaded = { seal, sha256 };
+    this.#data = settings().data;
+    if (seal.slots.some(({ kind }) => kind === 'file')) this.#opened(openByFile(seal), 'file');
+  }
+
+  get isOpen(): boolean {
+    return this.#openedBy !== undefined;
+  }
+
+  get isRotating(): boolean {
+    return this.#isRotating;
+  }
+
+  /** Throws SealError if the keys are in a file that is gone. */
+  keys(): SealKeys {
+    return this.#held ?? openByFile(loadSeal(this.#path).seal);
+  }
+
+  /** Keeps the keys in memory, for a process that is about to lose its access to the file. */
+  holdKeys(): void {
+    this.#held = this.keys();
+  }
+
+  /** Tries each slot that has a program, and records its problem. */
+  async tryPrograms(signal?: AbortSignal): Promise<void> {
+    const { seal } = this.#loaded;
+    const wasOpen = this.isOpen;
+    for (const slot of seal.slots) {
+      if (slot.kind === 'file' || slot.kind === 'quorum') continue;
+      if (this.isOpen !== wasOpen || signal?.aborted) return;
+      try {
+        this.#opened(await openByProgram(seal, slot, this.#settings(), signal), slot.id);
+        this.#problems.delete(slot.id);
+      } catch (error) {
+        if (signal?.aborted) return;
+        this.#problems.set(slot.id, messageOf(error));
+      }
+    }
+  }
+
+  /** Rejects with advice for the operator. */
+  async call(request: SealRequest): Promise<SealReply> {
+    if (request.call === 'backup-key')
+      return { ...this.describe(), BackupKey: assertDefined(this.#backupKey, 'backup key') };
+    if (request.call !== 'describe')
+      await this.#calls.run(async () => {
+        if (request.call === 'share') return this.#addShare(request.share);
+        if (request.call === 'check') return this.tryPrograms();
+        if (request.call === 'prepare') return this.#prepare(request);
+        return request.call === 'apply' ? this.#apply() : this.#finishRotation(request.families);
+      });
+    return this.describe();
+  }
+
+  describe(): SealState {
+    const { generation, rotated, slots, removed } = this.#loaded.seal;
+    // If the seal was moved out of the data folder, earlier ones may have stayed there.
+    const places = new Set([join(this.#data, 'seal'), this.#path]);
+    const Retired = Array.from({ length: generation - 1 }, (_, i) =>
+      [...places].flatMap((path) => describeFile(retiredPath(path, i + 1), i + 1)),
+    ).flat();
+    const known = [this.#path, this.#next?.Path, ...Retired.map(({ Path }) => Path)];
+    const Copies = sealFilesIn(this.#data)
+      .filter((path) => !known.includes(path))
+      .flatMap((path) => describeFile(path, generation));
+    return {
+      Path: this.#path,
+      Sealed: !this.isOpen,
+      Generation: generation,
+      Rotating: this.#isRotating,
+      ...(rotated !== undefined && { Rotated: new Date(rotated).toISOString() }),
+      Slots: slots.map((slot) => this.#describeSlot(slot)),
+      RemovedSlots: removed.map(describeFormer),
+      Retired,
+      ...(Copies.length > 0 && { Copies }),
+      ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
+      ...(this.#openedBy && { OpenedBy: this.#openedBy }),
+    };
+  }
+
+  #describeSlot(slot: Slot): SlotState {
+    const known = { Id: slot.id, Kind: slot.kind, OffDisk: false, Fixed: false, Proved: true };
+    if (slot.kind === 'file') return known;
+    if (slot.kind !== 'quorum') {
+      const problem = this.#problems.get(slot.id);
+      const facts = { ...known, OffDisk: slot.isOffDisk, Fixed: slot.isFixed };
+      return { ...facts, ...(problem !== undefined && { Problem: problem }) };
+    }
+    const received = this.#shares.received(slot);
+    const Custodians = slot.shares.map(({ name: Name, recipient: Recipient, encrypted: Share }) => ({
+      Name,
+      Recipient,
+      Share,
+      Received: received.includes(Name),
+    }));
+    return { ...known, Proved: slot.isProved, Threshold: slot.threshold, Custodians };
+  }
+
+  #opened(keys: SealKeys, Slot: string, Custodians: readonly string[] = []): void {
+    if (this.isOpen) return;
+    this.#openedBy = { Slot, Custodians };
+    this.#shares.clear();
+    this.#adopt(keys);
+  }
+
+  #adopt(keys: SealKeys): void {
+    this.#held = this.#loaded.seal.slots.some(({ kind }) => kind === 'file') ? undefined : keys;
+    this.#backupKey = { generation: this.#loaded.seal.generation, key: backupKeyOf(keys) };
+    this.#isRotating = keys.former !== undefined;
+  }
+
+  /** Enough shares open a sealed server. On an open one, they prove their slot. */
+  async #addShare(line: string): Promise<void> {
+    const { seal } = this.#loaded;
+    const slot = this.#shares.add(line, seal.slots);
+    const custodians = this.#shares.received(slot);
+    const key = await this.#shares.combine(slot);
+    if (key === undefined) return;
+    const keys = requireOpened(seal, slot, key);
+    if (!this.isOpen) return this.#opened(keys, slot.id, custodians);
+    if (slot.isProved) return;
+    const slots = seal.slots.map((each) => (each === slot ? { ...slot, isProved: true } : each));
+    this.#write(closed({ ...seal, slots }, keys));
+  }
+
+  async #prepare(change: SealChange): Promise<void> {
+    this.#prepared = undefined;
+    if (this.#isRotating)
+      throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
+    this.#requireUnchanged();
+    const { seal } = this.#loaded;
+    if (change.change === 'rotate' && this.#nextPath === undefined) {
+      requireSoleUser(this.#path, this.#data);
+      this.#requireRetirable();
+    }
+    // A quorum that opened the seal at this start is proved too.
+    const slots = seal.slots.map((slot) =>
+      slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,
+    );
+    this.#prepared = await changeSeal(closed({ ...seal, slots }, this.keys()), change, this.#settings());
+  }
+
+  #apply(): void {
+    const next = assertDefined(this.#prepared, 'prepared seal');
+    this.#prepared = undefined;
+    const { generation, slots: before } = this.#loaded.seal;
+    if (next.seal.generation > generation && this.#nextPath === undefined) {
+      this.#requireUnchanged();
+      replaceSealFile(retiredPath(this.#path, generation), readFileSync(this.#path));
+    }
+    this.#write(next);
+    if (this.#nextPath !== undefined) return;
+    for (const id of this.#problems.keys())
+      if (!before.some((slot) => slot.id === id && next.seal.slots.includes(slot))) this.#problems.delete(id);
+  }
+
+  #finishRotation(families: readonly string[]): void {
+    const keys = dropFormerRoot(this.keys(), families);
+    this.#write(closed({ ...this.#loaded.seal, rotated: Date.now() }, keys));
+    if (this.#nextPath === undefined) return;
+    // The operator's file still has the former root key, so each start with it ends here.
+    this.#adopt(keys);
+    this.#held = keys;
+  }
+
+  #write({ seal, keys }: OpenSeal): void {
+    if (this.#nextPath !== undefined) {
+      replaceSealFile(this.#nextPath, encodeDocument(seal));
+      const Slots = seal.slots.map((slot) => describeFormer(formerSlot(slot, seal.generation)));
+      this.#next = { Path: this.#nextPath, Generation: seal.generation, Slots };
+      return;
+    }
+    this.#requireUnchanged();
+    this.#prepared = undefined;
+    replaceSealFile(this.#path, encodeDocument(seal));
+    this.#loaded = loadSeal(this.#path);
+    this.#adopt(keys);
+  }
+
+  /** After a rollback, or with new data, the name of the earlier seal may be taken by one that backups still need. */
+  #requireRetirable(): void {
+    const path = retiredPath(this.#path, this.#loaded.seal.generation);
+    if (existsSync(path) && !hasRootKey(loadSeal(path).seal, this.keys().root))
+      throw new SealError(
+        'exists',
+        `${path} has another root key, and would be overwritten. Move it away first.`,
+      );
+  }
+
+  #requireUnchanged(): void {
+    if (loadSeal(this.#path).sha256 !== this.#loaded.sha256)
+      throw new SealError(
+        'refused',
+        `${this.#path} was replaced after the start. Put it back, or restart the server.`,
+      );
+    if (this.#nextPath === undefined) requireReplaceable(this.#path);
+  }
+}
+
+const describeFormer = ({ id, kind, generation, isOffDisk }: SealDocument['removed'][number]) => ({
+  Id: id,
+  Kind: kind,
+  Generation: generation,
+  OffDisk: isOffDisk,
+});
+
+/** Commands open a seal without a data folder, so one that cannot be listed has no seals. */
+function sealFilesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true })
+      .filter((entry) => entry.isFile() && entry.name.startsWith('seal') && entry.name !== 'seal-pin-refused')
+      .map(({ name }) => join(folder, name));
+  } catch {
+    return [];
+  }
+}
+
+/** A seal that cannot be read is assumed to have its key in clear, and to be of the `supposed` generation. */
+function describeFile(Path: string, supposed: number): SealState['Retired'] {
+  if (!existsSync(Path)) return [];
+  try {
+    const { slots, removed, generation } = loadSeal(Path).seal;
+    const all = [...slots.map((slot) => formerSlot(slot, generation)), ...removed];
+    return [{ Path, Slots: all.filter((slot) => slot.generation === generation).map(describeFormer) }];
+  } catch {
+    return [{ Path, Slots: [{ Id: 'file', Kind: 'file', Generation: supposed, OffDisk: false }] }];
+  }
+}

@@ -1,0 +1,147 @@
+/** The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens it. */
+import { dirname } from 'node:path';
+import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
+
+const kind = oneOf('file', 'command', 'pkcs11', 'quorum');
+const formerSlot = structure({ Id: text, Kind: kind, Generation: count, OffDisk: flag });
+const slot = structure(
+  {
+    Id: text,
+    Kind: kind,
+    /** The operator declared that a copy of the machine's disks cannot open it. */
+    OffDisk: flag,
+    /** Its program prints one key for all generations. */
+    Fixed: flag,
+    Proved: flag,
+    Threshold: count,
+    /** `Share` is encrypted to `Recipient`. */
+    Custodians: listOf(structure({ Name: text, Recipient: text, Share: text, Received: flag })),
+    /** Why its program failed at the last attempt. */
+    Problem: text,
+  },
+  ['Threshold', 'Custodians', 'Problem'],
+);
+
+export const sealShape = structure(
+  {
+    Path: text,
+    Sealed: flag,
+    Generation: count,
+    Rotating: flag,
+    Rotated: text,
+    Slots: listOf(slot),
+    RemovedSlots: listOf(formerSlot),
+    /** The seals of earlier generations that are still beside this one, or in the data folder. */
+    Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
+    /** Other files in the data folder whose names begin with `seal`, such as one that was copied instead of moved. */
+    Copies: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
+    /** On a node, the changed seal that the operator has yet to install. */
+    Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
+    OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
+  },
+  ['Rotated', 'Copies', 'Next', 'OpenedBy'],
+);
+export type SealState = ValueOf<typeof sealShape>;
+export type SlotState = SealState['Slots'][number];
+
+const custodian = structure({
+  Name: { type: 'string', pattern: '[a-z][a-z0-9._@-]{0,63}' },
+  Recipient: { type: 'string', pattern: 'age1[a-z0-9]{1,2000}' },
+});
+export const newSlotShape = structure(
+  { Kind: kind, OffDisk: flag, Threshold: count, Custodians: { ...listOf(custodian), max: 24 } },
+  ['OffDisk', 'Threshold', 'Custodians'],
+);
+export type NewSlot = ValueOf<typeof newSlotShape>;
+
+export type SealChange =
+  | { readonly change: 'add'; readonly slot: NewSlot }
+  | { readonly change: 'remove'; readonly id: string }
+  | { readonly change: 'rotate' };
+
+/**
+ * - `check`: runs the program of each slot, and records its problem.
+ * - `prepare`: builds the changed seal and proves that it opens, but writes nothing.
+ * - `apply`: writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
+ *   A node only writes `Next`, and keeps running with its seal.
+ * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
+ */
+export type SealRequest =
+  | { readonly call: 'describe' }
+  | { readonly call: 'check' }
+  | { readonly call: 'backup-key' }
+  | { readonly call: 'share'; readonly share: string }
+  | ({ readonly call: 'prepare' } & SealChange)
+  | { readonly call: 'apply' }
+  | { readonly call: 'finish-rotation'; readonly families: readonly string[] };
+
+/** The key of a repository in a bucket, in base64, and the generation of the seal that it is derived from. */
+export interface BackupKey {
+  readonly generation: number;
+  readonly key: string;
+}
+
+/** Only the answer to `backup-key` has the key. */
+export type SealReply = SealState & { readonly BackupKey?: BackupKey };
+
+/** Resolves with the state after the call. Rejects with ServiceError `SealException`, with advice for the operator. */
+export type CallSeal = (request: SealRequest) => Promise<SealReply>;
+
+/** Describes a slot, as in "2 of ana, ben, cho". */
+export function slotInWords({ Kind, Threshold, Custodians = [] }: NewSlot): string {
+  if (Kind === 'file') return 'anyone who can read the seal';
+  if (Kind === 'quorum') return `${Threshold} of ${Custodians.map(({ Name }) => Name).join(', ')}`;
+  return Kind === 'command'
+    ? 'anyone who can run the program of the setting seal-command'
+    : 'anyone with the device and the PIN of the setting seal-pkcs11';
+}
+
+/** Describes the custodians that a quorum still needs, as in "1 more of ben, cho". */
+export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): string {
+  const missing = Custodians.filter(({ Received }) => !Received).map(({ Name }) => Name);
+  return `${Threshold - (Custodians.length - missing.length)} more of ${missing.join(', ')}`;
+}
+
+/** Says what a sealed server waits for. */
+export function waitingFor({ Slots }: SealState): string {
+  const ways = Slots.map((slot) =>
+    slot.Kind === 'quorum'
+      ? `${missingShares(slot)} to run \`lockholm seal unseal\``
+      : `the slot ${slot.Id} (${slot.Problem ?? 'its program has not finished'})`,
+  );
+  return `The server is sealed. It waits for ${ways.join(', or for ')}.`;
+}
+
+/** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
+const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
+
+/** Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that folder. */
+export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
+  dirname(state.Path) === folder
+    ? hasKeyInClear(state)
+    : otherSeals(state).some(
+        ({ Path, Slots }) => dirname(Path) === folder && Slots.some(({ Kind }) => Kind === 'file'),
+      );
+
+/** Returns the files other than the seal itself that hold a root key. */
+export const otherSeals = ({ Retired, Copies = [], Next }: SealState): SealState['Retired'] => [
+  ...Retired,
+  ...Copies,
+  ...(Next ? [Next] : []),
+];
+
+/** Returns the slots that open anything here: the current ones, those removed since the rotation, and those of other files. */
+export const openingSlots = (state: SealState) => [
+  ...state.Slots,
+  ...state.RemovedSlots.filter((each) => each.Generation === state.Generation),
+  ...otherSeals(state).flatMap((each) => each.Slots),
+];
+
+/** A seal must open this, or no server can start on the point of a backup that it comes from. */
+export interface SealedPoint {
+  readonly generation: number;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** The blob of docs/internals/formats/domain-state.md. */
+  readonly domainState: Uint8Array;
+}

@@ -1,0 +1,198 @@
+/** A front's connection with the volume host. */
+
+import type { Socket } from 'node:net';
+import { messageOf } from '../../base/errors.ts';
+import { FairQueue } from '../../base/scheduling/fair-queue.ts';
+import { currentParty } from '../../base/scheduling/party.ts';
+import { Link } from '../../base/wire/link.ts';
+import type { VolumeErrorCode } from './errors.ts';
+import { VolumeError, volumeErrors } from './errors.ts';
+import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequest } from './messages.ts';
+
+type VolumeLink = Link<typeof toVolumeHost, VolumeErrorCode>;
+
+/** The requests of a host, over any connection. */
+export type VolumeCalls = Pick<VolumeClient, 'call'>;
+
+type Prepare = (id: string, host: VolumeCalls) => Promise<void>;
+
+/** A host on another machine. */
+export interface RemoteVolumes {
+  /** The name or address of the machine. */
+  readonly machine: string;
+  /** Rejects, with advice for the operator, if the host with this id must not be used: with VolumeError if that is certain. */
+  admit(id: string): Promise<void>;
+  /** Called with each new reason of `admit`. */
+  onRefused(reason: string): void;
+}
+
+/** A local host may have to be started. Another machine runs already, or is down. */
+const CONNECT_MS = { local: 30_000, remote: 5_000 } as const;
+/** The first request for a pool reads all of its maps, and the disk may be busy. */
+const DEADLINE_MS = 120_000;
+/** Another machine may lose power or hang without closing the connection, so it is pinged. */
+const PING_MS = 5_000;
+const PING_DEADLINE_MS = 30_000;
+
+/** Parties take turns at the requests for blocks, which cost the host's time. Other requests never wait behind them. */
+const BLOCK_REQUESTS: ReadonlySet<VolumeMessageName> = new Set([
+  'listBlocks',
+  'listChanges',
+  'readBlock',
+  'writeBlock',
+]);
+const BLOCK_REQUESTS_AT_ONCE = 64;
+
+/** Connects on the first call, which starts a local host, and reconnects after a loss. */
+export class VolumeClient {
+  /** Why the host is not connected, for the operator; undefined if that is not known. */
+  problem: string | undefined;
+  readonly #requestSocket: () => void;
+  readonly #remote: RemoteVolumes | undefined;
+  readonly #listeners: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
+  readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
+  #link: VolumeLink | undefined;
+  #prepare: Prepare | undefined;
+  #isWanted = false;
+  #isClosed = false;
+
+  /** `requestSocket` MUST lead to a call of `attach`, now or later. */
+  constructor(requestSocket: () => void, remote?: RemoteVolumes) {
+    this.#requestSocket = requestSocket;
+    this.#remote = remote;
+  }
+
+  /** The name or address of the host's machine; undefined if it is the server's own. */
+  get machine(): string | undefined {
+    return this.#remote?.machine;
+  }
+
+  /** `unused` until the first call. Monitoring checks this first, so that it does not start the host. */
+  get state(): 'unused' | 'connecting' | 'connected' {
+    if (this.#link !== undefined) return 'connected';
+    return this.#isWanted ? 'connecting' : 'unused';
+  }
+
+  /** Calls the listener after each new connection. The host may have restarted, and so lost its attachments. */
+  onConnected(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Runs `prepare` on each remote host that connects, before it is admitted. Returns a function that ends that. */
+  prepareWith(prepare: Prepare): () => void {
+    this.#prepare = prepare;
+    return () => {
+      if (this.#prepare === prepare) this.#prepare = undefined;
+    };
+  }
+
+  /** Requests a connection, unless one was requested before. */
+  open(): void {
+    if (this.#isWanted) return;
+    this.#isWanted = true;
+    this.#requestSocket();
+  }
+
+  /** Uses this socket once the host answers on it, unless there is a connection already. */
+  attach(socket: Socket): void {
+    this.#isWanted = true;
+    const closed = (): void => {
+      if (this.#link === link) this.#link = undefined;
+      if (this.#link === undefined && !this.#isClosed) this.#requestSocket();
+    };
+    const link: VolumeLink = new Link(socket, toVolumeHost, volumeErrors, {
+      deadlineMs: DEADLINE_MS,
+      pauseWhenBlocked: false,
+      closed,
+    });
+    // Just after a crash, the socket may still lead to the old host.
+    this.#identify(link).then(
+      () => this.#adopt(link),
+      () => link.close(),
+    );
+  }
+
+  /** Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
+  async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
+    const link = this.#link ?? (await this.#connected());
+    return this.#inTurn(name, () => link.call(name, request));
+  }
+
+  /**
+   * Like `call`, but resolves with undefined unless `isDue`. The request goes only to a host that was running when
+   * `isDue` began. However long it is delayed, that host remembers every request that has overtaken it.
+   */
+  async callIf<N extends VolumeMessageName>(
+    isDue: () => Promise<boolean>,
+    name: N,
+    request: VolumeRequest<N>,
+  ): Promise<VolumeReply<N> | undefined> {
+    const link = this.#link ?? (await this.#connected());
+    return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
+  }
+
+  #inTurn<T>(name: VolumeMessageName, send: () => Promise<T>): Promise<T> {
+    return BLOCK_REQUESTS.has(name) ? this.#blockRequests.run(currentParty(), send) : send();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#link?.close();
+    for (const wake of this.#waiting) wake();
+  }
+
+  async #identify(link: VolumeLink): Promise<void> {
+    const remote = this.#remote;
+    const { id } = await link.call('identify', {}, remote ? PING_DEADLINE_MS : DEADLINE_MS);
+    if (remote === undefined) return;
+    try {
+      await this.#prepare?.(id, { call: (name, request) => link.call(name, request) });
+      await remote.admit(id);
+    } catch (error) {
+      if (this.problem !== messageOf(error)) remote.onRefused(messageOf(error));
+      this.problem = messageOf(error);
+      throw error;
+    }
+  }
+
+  #adopt(link: VolumeLink): void {
+    if (this.#isClosed || this.#link !== undefined) link.close();
+    if (link.closed) return;
+    this.#link = link;
+    this.problem = undefined;
+    if (this.#remote !== undefined) ping(link, this.#remote);
+    for (const notify of [...this.#waiting, ...this.#listeners]) notify();
+  }
+
+  async #connected(): Promise<VolumeLink> {
+    if (!this.#isClosed) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = setTimeout(resolve, this.#remote ? CONNECT_MS.remote : CONNECT_MS.local);
+      this.#waiting.add(resolve);
+      this.open();
+      await promise;
+      clearTimeout(timer);
+      this.#waiting.delete(resolve);
+    }
+    if (this.#link === undefined) throw new VolumeError('unavailable', 'the volume host is not connected');
+    return this.#link;
+  }
+}
+
+/** Closes the link as soon as a ping is not answered, or the operator has given the host up through another node. */
+function ping(link: VolumeLink, remote: RemoteVolumes): void {
+  const ask = async (): Promise<void> => {
+    const { id } = await link.call('identify', {}, PING_DEADLINE_MS);
+    // An outage of the database is no reason to leave the host.
+    await remote.admit(id).catch((error: unknown) => {
+      if (error instanceof VolumeError) throw error;
+    });
+  };
+  const askAndRepeat = () =>
+    ask().then(
+      () => ping(link, remote),
+      () => link.close(),
+    );
+  setTimeout(askAndRepeat, PING_MS).unref();
+}

@@ -1,0 +1,42 @@
+import { CodedError } from '../../base/errors.ts';
+import type { LinkErrors } from '../../base/wire/link.ts';
+
+/**
+ * Why a request to the volume host failed.
+ * - `not-found`: there is no such image.
+ * - `exists`: the id is in use with other parameters.
+ * - `state`: the image is frozen, is not frozen or is attached, or the attachment has ended.
+ * - `refused`: a size, index or key does not fit the image.
+ * - `full`: the disk is full. Nothing is damaged.
+ * - `over-share`: the account has reached its share of the disk. The message is for the tenant.
+ * - `internal`: a file is damaged, or the host cannot listen. The message is for the operator.
+ * - `unavailable`: there was no reply, so the request may or may not have been carried out.
+ */
+export type VolumeErrorCode =
+  | 'not-found'
+  | 'exists'
+  | 'state'
+  | 'refused'
+  | 'full'
+  | 'over-share'
+  | 'internal'
+  | 'unavailable';
+
+export class VolumeError extends CodedError<VolumeErrorCode> {
+  override readonly name = 'VolumeError';
+}
+
+/** The numbers below 128 are those of the HSMs' errors of the same name (docs/internals/formats/hsm-protocol.md). */
+export const volumeErrors: LinkErrors<VolumeErrorCode> = {
+  type: VolumeError,
+  codes: new Map([
+    [0, 'state'],
+    [2, 'not-found'],
+    [3, 'exists'],
+    [13, 'refused'],
+    [15, 'full'],
+    [17, 'internal'],
+    [128, 'over-share'],
+  ]),
+  failed: 'the volume host failed',
+};

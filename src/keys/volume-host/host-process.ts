@@ -1,0 +1,119 @@
+/** Runs the volume host as a child process. */
+import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { messageOf } from '../../base/errors.ts';
+import type { BackoffOptions } from '../../base/processes/backoff.ts';
+import { Child } from '../../base/processes/child.ts';
+import { childEnvironment } from '../../base/processes/environment.ts';
+import { killHung, type Liveness } from '../../base/processes/liveness.ts';
+import { makePair } from '../../base/processes/socket-pair.ts';
+import { programFile } from '../../base/program-file.ts';
+import type { Log } from '../../base/wire/process-log.ts';
+
+/** The IPC messages. `front` carries the host's end of a new connection with a front. */
+export type ToVolumeProcess = 'front' | 'ping';
+export type FromVolumeProcess = 'ready' | 'pong';
+
+export interface VolumeProcessOptions {
+  readonly data: string;
+  /** The address for NBD clients. */
+  readonly listen: { readonly host: string; readonly port: number };
+  /** Takes the front's end of each new pair, which is paused. */
+  onPair(socket: Socket): void;
+  readonly log: Log;
+  readonly backoff: BackoffOptions;
+}
+
+const GRACE_MS = 1_000;
+const RETRY_MS = 1_000;
+
+/** Starts the host on demand, and restarts it if it exits or hangs. Its failures never stop the server. */
+export class VolumeProcess {
+  readonly #options: VolumeProcessOptions;
+  readonly #child: Child;
+  readonly #liveness: Liveness;
+  #lastExit: number | null = null;
+  #state: 'unused' | 'starting' | 'ready' | 'stopped' = 'unused';
+
+  constructor(options: VolumeProcessOptions) {
+    const { log, backoff } = options;
+    this.#options = options;
+    const plan = {
+      name: 'volume-host',
+      spawn: () => {
+        this.#liveness.watch();
+        return spawnHost(options, this.#lastExit);
+      },
+      failed: (error: Error) => {
+        this.#state = 'unused';
+        this.#retry(error);
+      },
+      message: (message: unknown) => this.#receive(message as FromVolumeProcess),
+      ended: (code: number | null) => {
+        this.#lastExit = code;
+        this.#liveness.stop();
+        if (this.#state === 'ready') this.#state = 'starting';
+        return true;
+      },
+    };
+    this.#child = new Child(plan, backoff, log);
+    this.#liveness = killHung(plan.name, this.#child, { log, ask: () => this.#send('ping') });
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
+  /** Creates a socket pair as soon as the host is ready. The first call starts the host. */
+  requestPair(): void {
+    this.#startOrPair().catch((error) => this.#retry(error));
+  }
+
+  /** The host needs no time to finish, because all that it has acknowledged is durable. */
+  async stop(): Promise<void> {
+    this.#state = 'stopped';
+    this.#liveness.stop();
+    await this.#child.stop(GRACE_MS);
+  }
+
+  async #startOrPair(): Promise<void> {
+    if (this.#state === 'unused') {
+      this.#child.start();
+      this.#state = 'starting';
+    } else if (this.#state === 'ready') {
+      const [hostEnd, frontEnd] = await makePair();
+      this.#send('front', hostEnd);
+      this.#options.onPair(frontEnd);
+    }
+  }
+
+  #receive(message: FromVolumeProcess): void {
+    if (message === 'pong') this.#liveness.answered();
+    else if (this.#state === 'starting') {
+      this.#state = 'ready';
+      this.requestPair();
+    }
+  }
+
+  #retry(error: unknown): void {
+    this.#options.log('volume-host-not-connected', { reason: messageOf(error) });
+    setTimeout(() => this.requestPair(), RETRY_MS).unref();
+  }
+
+  #send(message: ToVolumeProcess, socket?: Socket): void {
+    this.#child.send(message, socket);
+  }
+}
+
+function spawnHost({ data, listen }: VolumeProcessOptions, lastExit: number | null) {
+  const flags = ['--disable-sigusr1', '--expose-gc'];
+  return spawn(
+    process.execPath,
+    [...flags, programFile('keys/volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
+    {
+      // Each pool that is being synced occupies a thread.
+      env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    },
+  );
+}

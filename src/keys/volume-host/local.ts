@@ -1,0 +1,29 @@
+/** A volume host inside this process, for work on the data folder of a server that does not run. */
+
+import { makePair } from '../../base/processes/socket-pair.ts';
+import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
+import { VolumeClient } from './client.ts';
+import { openVolumeHost } from './host.ts';
+
+export interface LocalVolumes extends AsyncDisposable {
+  readonly client: VolumeClient;
+}
+
+/** Rejects with DataFolderError `locked` if another host uses the folder. */
+export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
+  const log = createLog('volume-host');
+  const onFatal = (error: unknown): void => log('sync-failed', errorOrigin(error));
+  const host = await openVolumeHost({ data, listen: { host: '127.0.0.1', port: 0 }, log, onFatal });
+  const [hostEnd, clientEnd] = await makePair();
+  const client = new VolumeClient(() => undefined);
+  host.serve(hostEnd);
+  client.attach(clientEnd);
+  await client.call('status', {});
+  return {
+    client,
+    async [Symbol.asyncDispose]() {
+      client.close();
+      await host[Symbol.asyncDispose]();
+    },
+  };
+}

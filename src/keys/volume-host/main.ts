@@ -1,0 +1,39 @@
+/**
+ * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data folder, the
+ * host and port for NBD clients, and the exit code of the previous host.
+ */
+import type { Socket } from 'node:net';
+import { messageOf } from '../../base/errors.ts';
+import { exitWithParent } from '../../base/wire/parent.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import { openVolumeHost } from './host.ts';
+import type { FromVolumeProcess, ToVolumeProcess } from './host-process.ts';
+
+exitWithParent();
+const log = createLog('volume-host');
+const [, , data = '', host = '', port, lastExit] = process.argv;
+const opening = openVolumeHost({
+  data,
+  listen: { host, port: Number(port) },
+  log,
+  onFatal: exit,
+  followsFailure: lastExit === '1',
+}).catch(exit);
+
+process.on('message', async (message: ToVolumeProcess, socket: unknown) => {
+  if (message === 'ping') send('pong');
+  // The socket is undefined if its other end was closed before it was passed on.
+  else if (socket !== undefined) (await opening).serve(socket as Socket);
+});
+await opening;
+send('ready');
+
+function exit(error: unknown): never {
+  log('volume-files-failed', { reason: messageOf(error) });
+  process.exit(1);
+}
+
+function send(message: FromVolumeProcess): void {
+  // Sending fails when the parent has ended; this process then ends too (exitWithParent).
+  process.send?.(message, undefined, undefined, () => undefined);
+}

@@ -1,0 +1,234 @@
+/**
+ * Decides about a set of requests by calling `decide` twice. A test whose result differs within the set is *open*. First
+ * open tests hold in every Allow and fail in every Deny, then the reverse. This is sound because `decide` is monotone.
+ */
+import type { ConditionValues } from '../base/aws/call.ts';
+import { BudgetExceeded, StepBudget } from '../base/scheduling/step-budget.ts';
+import {
+  type AccessRequest,
+  type CompiledPolicy,
+  type CompiledStatement,
+  compileCondition,
+  compileResources,
+} from './compile.ts';
+import { type Allowance, decide, type Policies, type PolicySubject } from './decide.ts';
+import type { Condition } from './document.ts';
+import { conditionText } from './explain.ts';
+import { lowerCase, VALUE_STEPS } from './pattern.ts';
+import { type PolicyPrincipal, principalName } from './principal.ts';
+
+export const OPEN = 'open';
+type Truth = boolean | typeof OPEN;
+
+/** Returns the value of a lower-case condition key, if it is the same in every request of a set. */
+export type FixedKeys = (key: string) => ConditionValues | typeof OPEN;
+
+export interface CallerSet {
+  /** Has only the names that all members share. */
+  readonly principal: PolicyPrincipal;
+  /** Whether some member has this name, in the form of `principalName`. */
+  readonly mayBeNamed: (name: string) => boolean;
+  readonly keys: FixedKeys;
+  /** Every member's `aws:PrincipalArn` begins with one of these. */
+  readonly arnPrefixes?: readonly string[];
+  /** Returns a value of an open key with which a condition has the result that it has for every member. */
+  readonly typicalValue?: (condition: Condition) => string | undefined;
+}
+
+export interface RequestSet {
+  readonly callers: CallerSet;
+  readonly action: string;
+  readonly resource: string;
+  /** Whether `resource` stands for every ARN that begins with it. */
+  readonly isPrefix?: boolean;
+  readonly resourceKeys?: FixedKeys | undefined;
+}
+
+export interface Bounds {
+  readonly allowed: 'never' | 'maybe' | 'always';
+  /** What allows the best case. */
+  readonly by: readonly Allowance[];
+  /** The open tests: `if ...` or `unless ...`. Empty if it is enough to choose the right caller. */
+  readonly conditions: readonly string[];
+}
+
+/** Returns whether none, some or all of the requests are allowed. In doubt, or if the budget runs out, it is `maybe`. */
+export function bounds(
+  set: RequestSet,
+  subject: PolicySubject,
+  policies: Pick<Policies, 'identity' | 'resource' | 'boundary' | 'grant'>,
+): Bounds {
+  const rounding = new Rounding(set);
+  const decideIf = (favoured: Favoured) => {
+    const round = (policy: CompiledPolicy) => rounding.round(policy, favoured);
+    return decide(rounding.request, subject, {
+      identity: policies.identity?.map(round),
+      resource: policies.resource && round(policies.resource),
+      boundary: policies.boundary?.map(round),
+      grant: policies.grant,
+    });
+  };
+  try {
+    const best = decideIf('Allow');
+    if (best.outcome !== 'allowed') return { allowed: 'never', by: [], conditions: [] };
+    const worst = decideIf('Deny');
+    if (worst.outcome === 'allowed') return { allowed: 'always', by: worst.by, conditions: [] };
+    return { allowed: 'maybe', by: best.by, conditions: [...rounding.conditions] };
+  } catch (error) {
+    if (!(error instanceof BudgetExceeded)) throw error;
+    return { allowed: 'maybe', by: [], conditions: ['if policies that are too complex to analyse allow it'] };
+  }
+}
+
+/** The effect of the statements in which open tests hold. */
+type Favoured = 'Allow' | 'Deny';
+type Test = (request: AccessRequest) => boolean;
+
+const parts = new WeakMap<CompiledStatement, ReturnType<typeof compileParts>>();
+
+/** Compiles the elements of a statement one by one, with the matchers that decide real requests. */
+const compileParts = ({
+  source: { effect, principal, resource, conditions },
+  variables,
+}: CompiledStatement) => ({
+  names: (principal?.values ?? []).map(({ kind, name }) => principalName(kind, name)),
+  resources: (resource?.values ?? ['*']).map((pattern) => ({
+    pattern,
+    test: compileResources({ not: false, values: [pattern] }, effect, variables),
+  })),
+  conditions: conditions.map((condition) => ({
+    condition,
+    test: compileCondition(condition, effect, variables),
+  })),
+});
+
+const partsOf = (statement: CompiledStatement) => parts.getOrInsertComputed(statement, compileParts);
+
+/** Rounds the open tests of statements up or down, and collects their descriptions. */
+class Rounding {
+  readonly request: AccessRequest;
+  readonly conditions = new Set<string>();
+  readonly #set: RequestSet;
+  #openReads = 0;
+
+  constructor(set: RequestSet) {
+    const { callers, action, resource, resourceKeys } = set;
+    const get = (key: string): ConditionValues => {
+      const ofCaller = callers.keys(key);
+      const values = ofCaller === OPEN && resourceKeys ? resourceKeys(key) : ofCaller;
+      if (values !== OPEN) return values;
+      this.#openReads++;
+      return undefined;
+    };
+    const { principal } = callers;
+    this.#set = set;
+    this.request = {
+      principal,
+      action: lowerCase(action),
+      resource,
+      context: { get },
+      budget: new StepBudget(),
+    };
+  }
+
+  round({ name, allow, deny }: CompiledPolicy, favoured: Favoured): CompiledPolicy {
+    const { action, budget } = this.request;
+    const rounded = (statements: readonly CompiledStatement[], holds: boolean) =>
+      statements
+        .filter((each) => each.coversAction(action, budget))
+        .map((each) => this.#statement(each, holds));
+    return { name, allow: rounded(allow, favoured === 'Allow'), deny: rounded(deny, favoured === 'Deny') };
+  }
+
+  #statement(statement: CompiledStatement, holds: boolean): CompiledStatement {
+    const { principal: match, source } = statement;
+    let namesAll = true;
+    return {
+      ...statement,
+      principal:
+        match &&
+        ((fewest, hasBoundary) => {
+          const { names } = partsOf(statement);
+          this.request.budget.spend(VALUE_STEPS * names.length);
+          const most = { ...fewest, names: [...fewest.names, ...names.filter(this.#set.callers.mayBeNamed)] };
+          const [narrow, wide] = source.principal?.not ? [most, fewest] : [fewest, most];
+          namesAll = match(narrow, hasBoundary) !== undefined;
+          return match(holds ? wide : narrow, hasBoundary);
+        }),
+      covers: () => {
+        const open = this.#openTests(statement);
+        if (open === undefined) return false;
+        const isDeny = source.effect === 'Deny';
+        const shown = isDeny && !namesAll ? [`statement ${source.id} applies to the caller`, ...open] : open;
+        if (shown.length > 0) this.conditions.add(`${isDeny ? 'unless' : 'if'} ${shown.join(' and ')}`);
+        return holds || open.length === 0;
+      },
+    };
+  }
+
+  /** Describes the open tests of resource and conditions. Returns undefined if one fails for the whole set. */
+  #openTests(statement: CompiledStatement): readonly string[] | undefined {
+    const { not = false, values = [] } = statement.source.resource ?? {};
+    const covered = this.#resource(statement, not);
+    if (covered === false) return undefined;
+    const open = covered === OPEN ? [`the resource is ${not ? 'not ' : ''}${values.join(' or ')}`] : [];
+    for (const { condition, test } of partsOf(statement).conditions) {
+      const typical = this.#set.callers.typicalValue?.(condition);
+      const known =
+        typical === undefined
+          ? this.#run(test)
+          : test({ ...this.request, context: { get: () => [typical] } });
+      const truth = known === OPEN ? this.#byArnPrefix(condition, test) : known;
+      if (truth === false) return undefined;
+      if (truth === OPEN) open.push(conditionText(condition));
+    }
+    return open;
+  }
+
+  #resource(statement: CompiledStatement, not: boolean): Truth {
+    const { resource, isPrefix } = this.#set;
+    const truths = partsOf(statement).resources.map(({ pattern, test }): Truth => {
+      this.request.budget.spend(VALUE_STEPS);
+      // Under NotResource, an unresolved variable changes the meaning of the whole element.
+      if (not && pattern.includes('${')) return OPEN;
+      if (matchesNone(pattern, resource)) return false;
+      const truth = this.#run(test);
+      return !isPrefix || (truth === true && pattern.endsWith('*')) ? truth : OPEN;
+    });
+    if (truths.includes(true)) return !not;
+    return truths.includes(OPEN) ? OPEN : not;
+  }
+
+  /** A test is open if it reads a key that is not fixed. New keys and operators therefore need no code here. */
+  #run(test: Test): Truth {
+    const before = this.#openReads;
+    const result = test(this.request);
+    return this.#openReads === before ? result : OPEN;
+  }
+
+  /** If each pattern matches all or none of the ARNs with a prefix, one of those ARNs decides for all. */
+  #byArnPrefix({ operator, key, values }: Condition, test: Test): Truth {
+    if (lowerCase(key) !== 'aws:principalarn' || !/^(?:String|Arn)(?:Not)?(?:Equals|Like)$/.test(operator))
+      return OPEN;
+    if (values.some((value) => value.includes('${'))) return OPEN;
+    const hasWildcards = operator.startsWith('Arn') || operator.endsWith('Like');
+    const [first = OPEN, ...others] = (this.#set.callers.arnPrefixes ?? []).map((prefix): Truth => {
+      const matchesAll = (value: string) =>
+        hasWildcards && value.endsWith('*') && prefix.startsWith(value.slice(0, -1));
+      if (!values.every((value) => matchesNone(value, prefix) || matchesAll(value))) return OPEN;
+      return test({ ...this.request, context: { get: () => [`${prefix}x`] } });
+    });
+    return others.every((truth) => truth === first) ? first : OPEN;
+  }
+}
+
+/** Returns the part of a pattern before its first wildcard or variable. Every match begins with it. */
+export const literalBeginning = (pattern: string): string => pattern.split(/[*?$\ufffe\uffff]/, 1)[0] ?? '';
+
+/** Whether a pattern is certain to match no ARN that begins with `prefix`. */
+function matchesNone(pattern: string, prefix: string): boolean {
+  const literal = literalBeginning(pattern);
+  if (literal.startsWith(prefix)) return false;
+  // The parts that an ARN pattern omits match anything.
+  return !prefix.startsWith(literal) || (literal === pattern && pattern.split(':').length >= 6);
+}

@@ -1,0 +1,212 @@
+/** Compiles policies into matchers, so that evaluating a request involves no parsing of policies. */
+
+import type { StepBudget } from '../base/scheduling/step-budget.ts';
+import type { Condition, PolicyDocument, Statement, Values } from './document.ts';
+import { type Comparison, operatorNamed } from './operators.ts';
+import {
+  type ArnPattern,
+  compileArnPattern,
+  compileWildcards,
+  type Evaluation,
+  lowerCase,
+  matches,
+  matchesArn,
+  VALUE_STEPS,
+  valuesOfKey,
+} from './pattern.ts';
+import {
+  compilePrincipals,
+  type PolicyPrincipal,
+  type PrincipalMatch,
+  type PrincipalMatcher,
+} from './principal.ts';
+
+export interface AccessRequest extends Evaluation {
+  readonly principal: PolicyPrincipal;
+  /** In lower case, such as `kms:decrypt`, because actions are case-insensitive. */
+  readonly action: string;
+  /** An ARN, or `*` for actions without a resource. */
+  readonly resource: string;
+}
+
+export interface CompiledStatement {
+  /** The name of its policy. */
+  readonly policy: string;
+  /** The Sid, or the position in the policy. */
+  readonly id: string;
+  /** The zero-based position in the policy. */
+  readonly position: number;
+  readonly source: Statement;
+  /** Whether the version of its policy has variables. */
+  readonly variables: boolean;
+  readonly coversAction: (action: string, budget: StepBudget) => boolean;
+  /** Whether action, resource and conditions match. */
+  readonly covers: (request: AccessRequest) => boolean;
+  /** The conditions that do not hold. Undefined if action or resource does not match. */
+  readonly unmet: (request: AccessRequest) => readonly Condition[] | undefined;
+  /** Undefined if the statement has no Principal element. */
+  readonly principal: PrincipalMatcher | undefined;
+}
+
+export interface CompiledPolicy {
+  /** The name shown in explanations, such as `identity[0]` or the policy's ARN. */
+  readonly name: string;
+  readonly allow: readonly CompiledStatement[];
+  readonly deny: readonly CompiledStatement[];
+  /** The source document, if explanations should quote its statements. */
+  readonly text?: string;
+}
+
+/** Compiles a validated document, and splits its statements by effect. `name` identifies it in explanations. */
+export function compilePolicy({ statements, variables }: PolicyDocument, name: string): CompiledPolicy {
+  const compiled = (effect: Statement['effect']): readonly CompiledStatement[] =>
+    statements.flatMap((statement, position) =>
+      statement.effect === effect
+        ? [{ ...compileStatement(statement, variables), policy: name, position }]
+        : [],
+    );
+  return { name, allow: compiled('Allow'), deny: compiled('Deny') };
+}
+
+/** Returns how closely the statement matches the caller, or undefined if it does not apply to the request. */
+export function matchStatement(
+  { principal, covers }: CompiledStatement,
+  request: AccessRequest,
+  hasBoundary: boolean,
+): PrincipalMatch | undefined {
+  request.budget.spend(VALUE_STEPS);
+  const match = principal === undefined ? 'caller' : principal(request.principal, hasBoundary);
+  return match !== undefined && covers(request) ? match : undefined;
+}
+
+function compileStatement(
+  statement: Statement,
+  variables: boolean,
+): Omit<CompiledStatement, 'policy' | 'position'> {
+  const { id, effect, action, resource, principal } = statement;
+  const coversAction = compileActions(action);
+  const coversResource = compileResources(resource, effect, variables);
+  const conditions = statement.conditions.map((each) => compileCondition(each, effect, variables));
+  return {
+    id,
+    source: statement,
+    variables,
+    coversAction,
+    principal: principal && compilePrincipals(principal, effect),
+    covers: (request) => {
+      if (!coversAction(request.action, request.budget) || !coversResource(request)) return false;
+      for (const holds of conditions) if (!holds(request)) return false;
+      return true;
+    },
+    unmet: (request) =>
+      coversAction(request.action, request.budget) && coversResource(request)
+        ? statement.conditions.filter((_, index) => conditions[index]?.(request) === false)
+        : undefined,
+  };
+}
+
+/** Returns a test for whether an action, in lower case, matches an Action or NotAction element. */
+export function compileActions({ not, values }: Values): (action: string, budget: StepBudget) => boolean {
+  const names = values.map(lowerCase);
+  if (names.includes('*')) return () => !not;
+  const exact = new Set(names.filter((name) => !/[*?]/.test(name)));
+  const patterns = names.filter((name) => /[*?]/.test(name)).map((name) => compileWildcards(name));
+  return (action, budget) =>
+    (exact.has(action) || patterns.some((each) => matches(each, action, budget))) !== not;
+}
+
+/**
+ * A pattern with an unresolved variable matches nothing. Under NotResource that would widen an Allow, so in that case
+ * the statement applies only if it is a Deny.
+ */
+export function compileResources(
+  resource: Values | undefined,
+  effect: Statement['effect'],
+  variables: boolean,
+): (request: AccessRequest) => boolean {
+  if (resource === undefined) return () => true;
+  const { not, values } = resource;
+  if (values.includes('*')) return () => !not;
+  const patterns = values.map((value) => compileResource(value, variables));
+  return (request) => {
+    let unresolved = false;
+    for (const pattern of patterns) {
+      request.budget.spend(VALUE_STEPS);
+      const matched = pattern(request.resource, request);
+      if (matched) return !not;
+      unresolved ||= matched === undefined;
+    }
+    return not && (!unresolved || effect === 'Deny');
+  };
+}
+
+/** A `*` at the end of an ARN segment also matches across colons (IAM user guide, "Resource"). */
+function compileResource(text: string, variables: boolean): Comparison {
+  const parts: ArnPattern = compileArnPattern(text, variables);
+  const reaches = /\*:/.test(text) && !text.includes('${');
+  const whole = compileWildcards(text);
+  return (arn, evaluation) => {
+    if (arn === '*') return false;
+    const matched = matchesArn(parts, arn, evaluation);
+    return matched === false && reaches ? matches(whole, arn, evaluation.budget) : matched;
+  };
+}
+
+/**
+ * Condition keys that end in a tag key or an encryption context key. Those are case-sensitive but condition keys are
+ * not, so the tags `Team` and `team` both supply values for `aws:ResourceTag/team`.
+ */
+const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
+
+/** Whether a condition of a statement holds. All of them must. */
+type ConditionTest = (evaluation: Evaluation) => boolean;
+
+export function compileCondition(
+  { operator: name, key: keyName, values }: Condition,
+  effect: Statement['effect'],
+  variables: boolean,
+): ConditionTest {
+  const operator = operatorNamed(name);
+  if (operator === undefined) throw new TypeError(`unknown operator ${name}`);
+  const key = lowerCase(keyName);
+  if (operator.isNull) {
+    const absent = values.some((value) => value.toLowerCase() === 'true');
+    const present = values.some((value) => value.toLowerCase() === 'false');
+    return (evaluation) => {
+      const found = valuesOfKey(key, evaluation);
+      return found === undefined || found.length === 0 || found.isOmitted ? absent : present;
+    };
+  }
+  const comparisons = values.map((value) => operator.compile(value, variables));
+  const { negated, quantifier, ifExists } = operator;
+  const matchesOne = (value: string, evaluation: Evaluation): boolean => {
+    let unresolved = false;
+    for (const compare of comparisons) {
+      evaluation.budget.spend(VALUE_STEPS + value.length);
+      const matched = compare(value, evaluation);
+      if (matched) return !negated;
+      unresolved ||= matched === undefined;
+    }
+    // In an Allow, a value that cannot be compared does not count as different.
+    return negated && (!unresolved || effect === 'Deny');
+  };
+  if (quantifier === undefined) {
+    // A caller must not mask `Team` with `team`: an Allow needs all values to match, a Deny only one.
+    const needsAll = WITH_NAME.test(key) ? effect === 'Allow' : negated;
+    return (evaluation) => {
+      const found = valuesOfKey(key, evaluation);
+      if (found === undefined || found.length === 0) return ifExists || negated;
+      return needsAll
+        ? found.every((value) => matchesOne(value, evaluation))
+        : found.some((value) => matchesOne(value, evaluation));
+    };
+  }
+  return (evaluation) => {
+    const found = valuesOfKey(key, evaluation) ?? [];
+    // An empty set always satisfies ForAllValues and never ForAnyValue, even with IfExists.
+    if (found.every((value) => value === '')) return quantifier === 'ForAllValues';
+    return quantifier === 'ForAllValues'
+      ? found.every((value) => matchesOne(value, evaluation))
+      : found.some((value) => matchesOne(value, evaluation));
+  };
+}

@@ -1,0 +1,76 @@
+import { messageOf } from '../../base/errors.ts';
+
+/**
+ * `damaged`: the backup changed after it was written. `newer`: a later version of Lockholm wrote it. `target`: the
+ * destination cannot be used. `behind`: the repository has states that the server never had.
+ * `unavailable`: an input cannot be read. `seal`: it is encrypted for another seal.
+ */
+export type BackupErrorCode = 'damaged' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
+
+/** A backup cannot be created, read or restored. The message is meant for the operator. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError';
+  readonly code: BackupErrorCode;
+  constructor(code: BackupErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+  }
+}
+
+/** Returns a BackupError `damaged` that advises the operator to use another copy. */
+export const damagedBackup = (backup: string, why: string): BackupError =>
+  new BackupError(
+    'damaged',
+    `backup ${backup} is damaged: ${why}. Use another copy of it, or another backup`,
+  );
+
+export const damagedFile = (name: string): BackupError => new BackupError('damaged', `${name} is damaged`);
+export const missingFile = (name: string): BackupError => new BackupError('damaged', `${name} is missing`);
+
+/** A handler for `catch` that returns undefined if a file is damaged or missing, and rethrows any other error. */
+export function ignoreDamage(error: unknown): undefined {
+  if (!(error instanceof BackupError && error.code === 'damaged')) throw error;
+}
+
+/** Like `ignoreDamage`, but adds the message to a list. */
+export const collectDamage =
+  (messages: string[]) =>
+  (error: unknown): undefined => {
+    ignoreDamage(error);
+    messages.push(messageOf(error));
+  };
+
+export const changedPoints = (): BackupError =>
+  new BackupError('unavailable', 'another process has changed its points');
+
+/**
+ * The repository has a point that this server lacks, so it may lack revocations. `isProven` is false if a wrong `--backup`
+ * or a forged point would look the same. A single server then stores a hold only if it has custodians.
+ */
+export class OutdatedError extends BackupError {
+  readonly isProven: boolean;
+  constructor(message: string, isProven: boolean) {
+    super('behind', message);
+    this.isProven = isProven;
+  }
+}
+
+/** Another server has taken over the repository. */
+export class ReplacedError extends OutdatedError {
+  constructor(message: string) {
+    super(message, true);
+  }
+}
+
+/** The repository has later points of this very server, so its data was put back, or is a copy. */
+export class RolledBackError extends OutdatedError {
+  readonly newestPoint: Readonly<{ hash: string; number: number }>;
+  constructor(message: string, newestPoint: RolledBackError['newestPoint'], isProven: boolean) {
+    super(message, isProven);
+    this.newestPoint = newestPoint;
+  }
+}
+
+/** Whether the error is about a point that may be that of a successor, but also that of a drill or a forger. */
+export const isUnprovenSuccessor = (error: unknown): error is OutdatedError =>
+  error instanceof OutdatedError && !error.isProven && !(error instanceof RolledBackError);

@@ -1,0 +1,52 @@
+/** Lets CloudHSM see and read the images of its clusters in the repository. */
+import { ServiceError } from '../../base/errors.ts';
+import { FairQueue } from '../../base/scheduling/fair-queue.ts';
+import type { ImageRepository } from '../services/cloudhsm/index.ts';
+import { readCopy } from './repository/copies.ts';
+import type { Repository } from './repository/repository.ts';
+import type { Backup } from './write/backup.ts';
+
+const MAX_OPEN_READS = 2;
+const refusal = () =>
+  new ServiceError(
+    'ThrottlingException',
+    `An account may read ${MAX_OPEN_READS} images at a time. Try again later.`,
+  );
+
+export function imageRepository(
+  backup: Backup,
+  isOnDataDisk: () => boolean,
+  refusesInOutage: () => boolean,
+): ImageRepository {
+  // Tenants cause these reads, so only one at a time competes with the writer.
+  const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
+  return {
+    get images() {
+      return backup.state.newest?.clusters ?? [];
+    },
+    get isFailing() {
+      return backup.state.problem !== undefined;
+    },
+    get isOnDataDisk() {
+      return isOnDataDisk();
+    },
+    get refusesInOutage() {
+      return refusesInOutage();
+    },
+    read: (party, copy, at, size) =>
+      reads.run(party, () =>
+        backup.read((repository) => readPart(repository, copy, at, size)).catch(() => undefined),
+      ),
+    wake: () => backup.wake(),
+  };
+}
+
+/** Reads the whole copy, because its checksum is at its end. */
+async function readPart(repository: Repository, copy: string, at: number, size: number): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  await readCopy(repository, copy, (chunk, offset) => {
+    const part = chunk.subarray(Math.max(0, at - offset), Math.max(0, at + size - offset));
+    if (part.length > 0) parts.push(part);
+  });
+  return Buffer.concat(parts);
+}

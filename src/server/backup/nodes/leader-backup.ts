@@ -1,0 +1,144 @@
+/** Writes the repository during one term of the leader, and publishes how far it has come. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../../../base/errors.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
+import type { Leader, Term } from '../../platform/database/leader.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { ContinuousParts } from '../write/continuous.ts';
+import { ContinuousBackup } from '../write/continuous.ts';
+import type { NodeCommits } from './node-commits.ts';
+import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } from './records.ts';
+
+export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'term'> {
+  readonly rows: FrontRows;
+  readonly leader: Leader;
+  readonly commits: NodeCommits;
+}
+
+/** How often the leader looks for commits, and a waiting node for progress. */
+export const POLL_MS = 25;
+/** The leader publishes at least this often, which shows that it is alive. */
+const PUBLISH_MS = 5000;
+const RETRY_MS = 1000;
+
+export class LeaderBackup {
+  readonly continuous: ContinuousBackup;
+  readonly #parts: SharedBackupParts;
+  readonly #running: Promise<void>;
+  /** The position that this node has caught up with. Any later cut includes it. */
+  #seen = '0';
+  #saved: { readonly position: string; readonly keys: NodeCommits['unsavedRows'] } | undefined;
+  #hasGivenUp = false;
+  #isBehind = false;
+  #saving: Promise<void> | undefined;
+  #pruning: Promise<void> | undefined;
+  #hasPruneRequest = true;
+  #published: { readonly facts: object; readonly at: number } | undefined;
+
+  /** It MUST be created in the term. `isSaved` returns whether the published position covers all `sync` tables. */
+  constructor(parts: SharedBackupParts, term: Term, isSaved: () => boolean) {
+    this.#parts = parts;
+    this.continuous = new ContinuousBackup({
+      ...parts,
+      term,
+      beforeCut: () => {
+        const saved = { position: this.#seen, keys: parts.commits.unsavedRows };
+        return () => {
+          [this.#saved, this.#hasGivenUp] = [saved, false];
+          return this.#publish();
+        };
+      },
+      behind: (error) => {
+        this.#isBehind = true;
+        void Promise.allSettled([this.#publish()]).then(() => parts.behind(error));
+      },
+    });
+    this.#running = this.#run(term.signal, isSaved);
+  }
+
+  /** The term's signal MUST have aborted. */
+  async stop(): Promise<void> {
+    await this.#running;
+    await this.continuous.stop();
+  }
+
+  async #run(signal: AbortSignal, isSaved: () => boolean): Promise<void> {
+    const { rows } = this.#parts;
+    const unwatch = rows.watch(pruneTable, () => {
+      this.#hasPruneRequest = true;
+    });
+    void this.continuous.start();
+    while (!signal.aborted) {
+      let pause = POLL_MS;
+      try {
+        this.#seen = await rows.refresh();
+        if (!isSaved()) this.#saving ??= this.#save();
+        if (this.#hasPruneRequest) this.#pruning ??= this.#prune();
+        await this.#publish();
+      } catch {
+        // Each node reports an outage of the database.
+        pause = RETRY_MS;
+      }
+      await delay(pause, undefined, { signal }).catch(() => undefined);
+    }
+    unwatch();
+  }
+
+  async #save(): Promise<void> {
+    // An outage is published as such, and must not outlast its end here.
+    this.#hasGivenUp = !(await this.continuous.save()) && !this.continuous.isDown;
+    this.#saving = undefined;
+  }
+
+  /** If the outcome cannot be stored, the next change of the table repeats the work. */
+  async #prune(): Promise<void> {
+    const { rows } = this.#parts;
+    this.#hasPruneRequest = false;
+    try {
+      const [request] = await rows.getTogether([[pruneTable, PRUNE_ROW]]);
+      if (request === undefined || request.value.outcome !== undefined) return;
+      const outcome = await this.continuous.prune().then(
+        (oldest) => ({ oldest }),
+        (error: unknown) => ({ problem: messageOf(error) }),
+      );
+      await rows.commit(pruneTable.update(request, { outcome })).catch(ignoreConflict);
+    } catch (error) {
+      this.#parts.log.warn('a request to prune the backup was not answered', { error });
+    } finally {
+      this.#pruning = undefined;
+    }
+  }
+
+  readonly #publish = coalesceRuns(async () => {
+    const { rows, path, source } = this.#parts;
+    const saved = this.#saved;
+    const { state, isDown } = this.continuous;
+    const own = { path, state, isDown: isDown || this.#hasGivenUp, isBehind: this.#isBehind };
+    const facts = { ...own, position: saved?.position };
+    const last = this.#published;
+    if (last && isDeepStrictEqual(last.facts, facts) && performance.now() - last.at < PUBLISH_MS) return;
+    await retryConflicts(async () => {
+      const [stored] = await rows.getTogether([[progressTable, PROGRESS_ROW]]);
+      // A new leader knows less than its predecessor until it has opened the repository.
+      const known = stored?.value.path === path ? stored.value : undefined;
+      const { problem: _, ...before } = known?.state ?? state;
+      const positions = [saved?.position, known?.position].map((each) => BigInt(each ?? 0));
+      const keys = saved?.keys.length
+        ? await rows.getTogether(saved.keys.map(({ id }) => [unsavedKeyTable, id] as const))
+        : [];
+      const progress = progressTable.upsert(PROGRESS_ROW, stored, {
+        ...own,
+        position: String(positions.reduce((a, b) => (a > b ? a : b))),
+        state:
+          state.id === undefined ? { ...before, ...(state.problem && { problem: state.problem }) } : state,
+        time: source.clock.now(),
+      });
+      await rows.commit(joinChanges(progress, keys.map(unsavedKeyTable.delete)));
+    });
+    this.#published = { facts, at: performance.now() };
+  });
+}

@@ -1,0 +1,201 @@
+/** The continuous backup of several nodes. The leader writes it, and every node waits for the position that it publishes. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { treeTable } from '../../platform/audit/tree-rows.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
+import type { Stored } from '../../platform/database/rows-contract.ts';
+import { BackupError } from '../errors.ts';
+import { accessThrough, repositoryProcess } from '../repository/access.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
+import { LEADER_WAIT_MS } from '../write/continuous.ts';
+import { readHead, readOwnHead } from '../write/session.ts';
+import type { SharedBackupParts } from './leader-backup.ts';
+import { LeaderBackup, POLL_MS } from './leader-backup.ts';
+import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } from './records.ts';
+
+/** A hung repository delays the start of a node by this much. */
+const CHECK_MS = 10_000;
+const FEED = 1000;
+const NO_STATE: BackupState = { incomplete: 0 };
+
+export class SharedBackup implements Backup {
+  readonly #parts: SharedBackupParts;
+  #progress: Stored<Progress> | undefined;
+  /** When the leader last published, by `performance.now`. */
+  #heard = 0;
+  /** The position of the last commit to a `sync` table that this node has seen. */
+  #lastSync = 0n;
+  #started: Promise<void> | undefined;
+  #stopLeading: (() => Promise<void>) | undefined;
+  #writer: LeaderBackup | undefined;
+  #isStopped = false;
+
+  constructor(parts: SharedBackupParts) {
+    this.#parts = parts;
+  }
+
+  get state(): BackupState {
+    const state = this.#progress?.value.state ?? NO_STATE;
+    if (this.#started === undefined || !this.#isSilent) return state;
+    return { ...state, problem: 'no leader writes to it: give every node the same --backup' };
+  }
+
+  get writer(): BackupWriter | undefined {
+    return this.#writer?.continuous.writer;
+  }
+
+  get #isSilent(): boolean {
+    return performance.now() - this.#heard > LEADER_WAIT_MS;
+  }
+
+  get #isAvailable(): boolean {
+    return (
+      this.#started !== undefined && !this.#isStopped && !this.#isSilent && !this.#progress?.value.isDown
+    );
+  }
+
+  get #isSaved(): boolean {
+    return BigInt(this.#progress?.value.position ?? 0) >= this.#lastSync;
+  }
+
+  start(): Promise<void> {
+    this.#started ??= this.#start().catch((error: unknown) => {
+      this.#started = undefined;
+      throw error;
+    });
+    return this.#started;
+  }
+
+  async stop(): Promise<void> {
+    await this.#stopLeading?.();
+    this.#isStopped = true;
+  }
+
+  async peek(): Promise<Archive<Point> | undefined> {
+    return (await this.read((repository) => readHead(repository, this.#parts.source))).head;
+  }
+
+  async save(): Promise<boolean> {
+    if (this.#started === undefined) return false;
+    await this.#started;
+    await this.#parts.rows.refresh();
+    const wanted = this.#lastSync;
+    while (BigInt(this.#progress?.value.position ?? 0) < wanted) {
+      if (!this.#isAvailable) return false;
+      await this.#poll();
+    }
+    return true;
+  }
+
+  /** Returns whether the repository took writes when the leader last reported. */
+  async probe(): Promise<boolean> {
+    return this.#isAvailable;
+  }
+
+  /** Each term compares again, because the database may have lost the last commits of the leader before. */
+  async isCompared(): Promise<boolean> {
+    return (await this.#writer?.continuous.isCompared()) ?? false;
+  }
+
+  /** Only the leader removes content. */
+  async mayRemove(): Promise<boolean> {
+    return (await this.#writer?.continuous.mayRemove()) ?? false;
+  }
+
+  /** An outcome is stored only for the newest request, so its snapshot was taken after this call. */
+  async prune(): Promise<number> {
+    const { rows } = this.#parts;
+    await retryConflicts(async () =>
+      rows.commit(pruneTable.upsert(PRUNE_ROW, await rows.get(pruneTable, PRUNE_ROW), {})),
+    );
+    for (; !this.#isSilent && !this.#isStopped; await this.#poll()) {
+      const outcome = (await rows.get(pruneTable, PRUNE_ROW))?.value.outcome;
+      if (outcome === undefined) continue;
+      if ('oldest' in outcome) return outcome.oldest;
+      throw new BackupError('unavailable', outcome.problem);
+    }
+    throw new BackupError('unavailable', 'no leader has done it yet; the next one will');
+  }
+
+  async #start(): Promise<void> {
+    const { rows, leader } = this.#parts;
+    this.#heard = performance.now();
+    // A checkpoint waits for its tree, or a failover could take back entries that it has signed.
+    for (const table of [
+      ...this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'),
+      treeTable,
+    ])
+      rows.watch(table, (changes) => this.#noteSync(changes));
+    rows.watch(progressTable, () => this.#load());
+    await this.#load();
+    await this.#noteSync(await this.#unsavedChanges());
+    if (await this.#isBehind()) return;
+    this.#heard = performance.now();
+    this.#stopLeading = leader.whileLeading((term) => {
+      const writer = new LeaderBackup(this.#parts, term, () => this.#isSaved);
+      this.#writer = writer;
+      return () => {
+        this.#writer = undefined;
+        return writer.stop();
+      };
+    });
+  }
+
+  /** Returns the changes of `sync` tables after the published position. */
+  async #unsavedChanges(): Promise<readonly ChangeEntry[] | 'unknown'> {
+    const { store, tableNamed } = this.#parts.source;
+    const changes = await store
+      .changes(this.#progress?.value.position ?? '0', FEED)
+      .catch((error: unknown) => {
+        if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
+      });
+    if (changes === undefined || changes.length >= FEED) return 'unknown';
+    return changes.filter(({ table }) => tableNamed(table).backup === 'sync');
+  }
+
+  async #noteSync(changes: readonly ChangeEntry[] | 'unknown'): Promise<void> {
+    const last = changes === 'unknown' ? await this.#parts.source.store.position() : changes.at(-1)?.position;
+    if (last !== undefined && BigInt(last) > this.#lastSync) this.#lastSync = BigInt(last);
+  }
+
+  readonly #load = coalesceRuns(async () => {
+    const [stored] = await this.#parts.rows.getTogether([[progressTable, PROGRESS_ROW]]);
+    if (stored?.value.path !== this.#parts.path || stored.mac === this.#progress?.mac) return;
+    // The row may be old, so this node looks for itself.
+    if (stored.value.isBehind && this.#progress !== undefined) void this.#isBehind();
+    [this.#progress, this.#heard] = [stored, performance.now()];
+  });
+
+  /** Other failures are the leader's to report. */
+  #isBehind(): Promise<boolean> {
+    const checking = this.read((repository) => readOwnHead(repository, this.#parts)).then(
+      () => false,
+      (error: unknown) => {
+        if (!(error instanceof BackupError && error.code === 'behind')) return false;
+        this.#parts.behind(error);
+        return true;
+      },
+    );
+    return Promise.race([checking, delay(CHECK_MS, false, { ref: false })]);
+  }
+
+  wake(): void {
+    this.#writer?.continuous.wake();
+  }
+
+  async read<T>(read: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
+    const child = repositoryProcess(this.#parts);
+    return read(accessThrough(child, new AbortController().signal)).finally(() => child.kill());
+  }
+
+  /** All waiting calls share the queries. If the database is away, they wait until the leader counts as silent. */
+  readonly #poll = coalesceRuns(async () => {
+    await delay(POLL_MS);
+    await this.#parts.rows.refresh().catch(() => undefined);
+  });
+}

@@ -1,0 +1,37 @@
+import { structure, text } from '../../../base/aws/operator-shapes.ts';
+import { ServiceError, validationError } from '../../../base/errors.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { BackupError } from '../errors.ts';
+import { backupTable } from '../record.ts';
+import type { BackupParts } from '../status.ts';
+
+const path = { type: 'string', min: 1, max: 4096 } as const;
+
+/** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
+export const createBackup = ({ lone, loneBounds }: BackupParts) =>
+  operatorOperation({
+    name: 'CreateBackup',
+    input: structure({
+      /** An absolute path on the server: the folder to create, or an existing folder in which to create it. */
+      Path: path,
+    }),
+    output: structure({ BackupId: text, Path: text }),
+    readOnly: false,
+    audit: ['Path'],
+    async run({ Path }, call) {
+      const record = await lone
+        .begin(Path, loneBounds(), (made) => {
+          call.record.responseElements = { backupId: made.id, path: made.path };
+          return call.commit(backupTable.insert(made.id, made));
+        })
+        .catch((error: unknown) => {
+          throw error instanceof BackupError ? validationError(error.message) : error;
+        });
+      if (record === undefined)
+        throw new ServiceError(
+          'BackupInProgressException',
+          'A backup is being written. To see its progress: lockholm backup list',
+        );
+      return { BackupId: record.id, Path: record.path };
+    },
+  });

@@ -1,0 +1,90 @@
+import {
+  count,
+  isoTime,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type BackupRecord, getBackup } from '../record.ts';
+import type { BackupParts } from '../status.ts';
+
+export type BackupDescription = ValueOf<typeof backupShape>;
+
+export const backupShape = structure(
+  {
+    BackupId: text,
+    Path: text,
+    Kind: oneOf('snapshot', 'repository', 'unknown'),
+    /** It covers the time from `Created` to `Completed`, or to the present. */
+    Created: text,
+    Completed: text,
+    Status: oneOf('Running', 'Complete', 'Failed', 'Deleted'),
+    /** Set if the backup failed. */
+    Failure: text,
+    /** Set while the backup is being written. */
+    FilesCopied: count,
+    /** When it was deleted, and `removed` or `declared` (lockholm backup delete). */
+    Deleted: text,
+    DeletedHow: text,
+    DomainKeys: listOf(count),
+    Losses: listOf(text),
+  },
+  ['Failure', 'FilesCopied', 'Deleted', 'DeletedHow', 'Completed'],
+);
+
+export const backupId = { type: 'string', pattern: '[0-9A-Za-z-]{1,64}' } as const;
+
+/** Returns the record of a backup, with its progress if it is running. */
+export const describeBackup = ({ lone, rows }: BackupParts) =>
+  operatorOperation({
+    name: 'DescribeBackup',
+    input: structure({ BackupId: backupId }),
+    output: backupShape,
+    readOnly: true,
+    audit: ['BackupId'],
+    async run({ BackupId }) {
+      const stored = await requireBackup(rows, BackupId);
+      return shownBackup(stored.value, lone.progress(BackupId));
+    },
+  });
+
+/** Returns the record of a backup. Rejects with NotFoundException if there is none. */
+export async function requireBackup(rows: Rows, id: string): Promise<Stored<BackupRecord>> {
+  const stored = await getBackup(rows, id);
+  if (stored !== undefined) return stored;
+  throw new ServiceError('NotFoundException', `There is no backup ${id}. To see all: lockholm backup list`);
+}
+
+/** Converts a backup record to its form in a response. */
+export function shownBackup(record: BackupRecord, files: number | undefined): BackupDescription {
+  const {
+    id,
+    kind = 'snapshot',
+    path,
+    created,
+    completed,
+    status,
+    failure,
+    deleted,
+    holds,
+    losses = [],
+  } = record;
+  return {
+    BackupId: id,
+    Kind: kind,
+    Path: path,
+    Created: isoTime(created),
+    Status: status,
+    DomainKeys: holds?.domainKeys ?? [],
+    Losses: losses,
+    ...(completed !== undefined && { Completed: isoTime(completed) }),
+    ...(failure !== undefined && { Failure: failure }),
+    ...(files !== undefined && { FilesCopied: files }),
+    ...(deleted && { Deleted: isoTime(deleted.time), DeletedHow: deleted.how }),
+  };
+}

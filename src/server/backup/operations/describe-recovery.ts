@@ -1,0 +1,24 @@
+import { flag, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { BackupParts } from '../status.ts';
+
+/** Returns the state that `lockholm recover` has brought the server to, if that has yet to be approved. */
+export const describeRecovery = ({ suspension }: BackupParts) =>
+  operatorOperation({
+    name: 'DescribeRecovery',
+    input: structure({}),
+    output: structure({ Pending: structure({ RestoredTo: text, UpToDate: flag }) }, ['Pending']),
+    readOnly: true,
+    audit: [],
+    async run() {
+      const restore = suspension.restore?.value;
+      if (!restore?.isRecovery) return {};
+      const UpToDate = restore.newestPoint !== null;
+      // A promotion that was interrupted has not resumed the accounts.
+      const isUnfinished =
+        UpToDate && suspension.accounts.some(({ value }) => value.suspendedBy === restore.id);
+      return suspension.isDrill() || isUnfinished
+        ? { Pending: { RestoredTo: isoTime(restore.time), UpToDate } }
+        : {};
+    },
+  });

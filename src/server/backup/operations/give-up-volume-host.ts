@@ -1,0 +1,86 @@
+/** The operations of `lockholm volume give-up-host`. ../volumes/replacement-host.ts does what follows. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { findHost, giveUpHost, isGivenUp, settleRestoredDisks } from '../../services/ec2/index.ts';
+import type { WatchedBackup } from '../problems.ts';
+import { capturedTimes } from '../volumes/captures.ts';
+
+const ANSWER_MS = 5000;
+
+const EFFECTS = [
+  'Refuse the present volume host for good, and detach all volumes. Its files are not erased.',
+  'Fill the next host that connects from the backup. Writes since the last capture of each volume are lost.',
+  'Volumes and snapshots that are not completely in the backup fail.',
+];
+
+/** Says what giving up the volume host would lose. */
+export const describeVolumeHost = (parts: WatchedBackup) =>
+  operatorOperation({
+    name: 'DescribeVolumeHost',
+    input: structure({}),
+    output: structure({
+      GivenUp: flag,
+      Effects: listOf(text),
+      /** `SavedTime` is that of the content that the backup has, if it has any. */
+      Disks: listOf(structure({ Id: text, AccountId: text, SavedTime: text }, ['SavedTime'])),
+    }),
+    readOnly: true,
+    audit: [],
+    run: async () => ({
+      GivenUp: isGivenUp(await requireHost(parts)),
+      Effects: EFFECTS,
+      Disks: (await capturedTimes(parts.rows)).map(({ id, account, captured }) => ({
+        Id: id,
+        AccountId: account,
+        ...(captured !== undefined && { SavedTime: isoTime(captured) }),
+      })),
+    }),
+  });
+
+/** Ends the wait for a volume host that is lost. It can be repeated. */
+export const giveUpVolumeHost = (parts: WatchedBackup) =>
+  operatorOperation({
+    name: 'GiveUpVolumeHost',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      describe: async () => ({
+        effects: EFFECTS,
+        accounts: 'all',
+        boundTo: [(await requireHost(parts)).version],
+      }),
+    },
+    audit: [],
+    async run(_, call) {
+      if (parts.suspension.isDrill()) throw validationError('Promote this server first.');
+      if (!isGivenUp(await requireHost(parts)) && (await isAnswering(parts)))
+        throw validationError(
+          'The volume host answers, so it is not lost. If its disk has failed, stop it first.',
+        );
+      const host = await requireHost(parts);
+      if (isGivenUp(host)) return {};
+      const detached = await Array.fromAsync(settleRestoredDisks(parts.rows, async () => true, call.time));
+      await call.commit(joinChanges(giveUpHost(host), detached));
+      return {};
+    },
+  });
+
+async function requireHost({ rows, volumeHost }: WatchedBackup) {
+  const host = volumeHost.machine === undefined ? undefined : await findHost(rows);
+  if (host === undefined) throw validationError('This server has never used a separate volume host.');
+  return host;
+}
+
+const isAnswering = ({ volumeHost }: WatchedBackup): Promise<boolean> =>
+  Promise.race([
+    volumeHost.call('identify', {}).then(
+      () => true,
+      () => false,
+    ),
+    delay(ANSWER_MS, false, { ref: false }),
+  ]);

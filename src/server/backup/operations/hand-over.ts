@@ -1,0 +1,92 @@
+/**
+ * The operations of `lockholm backup hand-over`. They need no approval, because the time that a server is handed over counts
+ * like time that it is off: no timer runs, and the clock guard then delays what is due. Promoting the successor does need it.
+ */
+
+import { count, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { HAND_OVER_ROW, handOverTable } from '../nodes/records.ts';
+import type { WatchedBackup } from '../problems.ts';
+
+/** The clock guard ignores a day, so it need not know of a hand-over that has failed. */
+const MAX_SECONDS = 86_400;
+
+/** Begins a hand-over, unless there is one already. */
+export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBackup) =>
+  operatorOperation({
+    name: 'BeginHandOver',
+    input: structure({
+      /** If the backup is not complete after this time, the server serves again. */
+      Seconds: count,
+    }),
+    output: structure({}),
+    readOnly: false,
+    audit: ['Seconds'],
+    async run({ Seconds }, call) {
+      if (path === null || suspension.isDrill())
+        throw validationError('This server writes to no repository.');
+      if (Seconds < 1 || Seconds > MAX_SECONDS)
+        throw validationError(`The time limit must be from 1 to ${MAX_SECONDS} seconds.`);
+      const stored = await handOver.read();
+      const stage = stored?.value.stage ?? 'failed';
+      if (stage === 'resuming') throw validationError('The last hand-over is still being cancelled.');
+      const began = clock.now();
+      const deadline = began + Seconds * 1000;
+      const detail = 'waiting for all nodes to pause';
+      const record = { stage: 'draining', began, deadline, paused: [], detail, losses: [] } as const;
+      await call.commit(stage === 'failed' ? handOverTable.upsert(HAND_OVER_ROW, stored, record) : {});
+      await handOver.load();
+      return {};
+    },
+  });
+
+export const describeHandOver = ({ handOver }: WatchedBackup) =>
+  operatorOperation({
+    name: 'DescribeHandOver',
+    input: structure({}),
+    output: structure(
+      {
+        /** `none`, or a stage of ../stop/hand-over.ts. */
+        Stage: text,
+        Detail: text,
+        Losses: listOf(text),
+        LastPoint: text,
+      },
+      ['LastPoint'],
+    ),
+    readOnly: true,
+    audit: [],
+    run() {
+      const { stage = 'none', detail = '', losses = [], time } = handOver.record ?? {};
+      return {
+        Stage: stage,
+        Detail: detail,
+        Losses: losses,
+        ...(time !== undefined && { LastPoint: isoTime(time) }),
+      };
+    },
+  });
+
+/** Lets the server serve again, as soon as no last point can mislead a successor. */
+export const cancelHandOver = ({ handOver, path }: WatchedBackup) =>
+  operatorOperation({
+    name: 'CancelHandOver',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      const stored = await handOver.read();
+      if (stored === undefined || !handOver.isPaused)
+        throw validationError('This server is not handed over.');
+      if (path === null)
+        throw validationError('Start this server with its repository, which must learn of this.');
+      const next = ['draining', 'failed'].includes(stored.value.stage)
+        ? ({ stage: 'failed', detail: 'it was cancelled' } as const)
+        : ({ stage: 'resuming', detail: 'writing a point' } as const);
+      await call.commit(handOverTable.update(stored, { ...stored.value, ...next }));
+      await handOver.load();
+      return {};
+    },
+  });

@@ -1,0 +1,127 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { messageOf, validationError } from '../../../base/errors.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { backupTable, getBackup } from '../record.ts';
+import { unknownBackupsId } from '../restore/finish.ts';
+import type { RestoreRecord } from '../restore/suspension.ts';
+import { restoreTable } from '../restore/suspension.ts';
+import type { BackupParts } from '../status.ts';
+import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
+import { resumption } from './resume-account.ts';
+
+const FIRST_POINT_MS = 120_000;
+const REPAIR_MS = 3000;
+const RETRY_MS = 250;
+
+/** Makes a restored server the real one. If it is interrupted, it can be called again. */
+export const promoteServer = (parts: BackupParts) =>
+  operatorOperation({
+    name: 'PromoteServer',
+    input: structure({
+      /** The operator declares that the old server stopped at the restored time. */
+      UpToDate: flag,
+    }),
+    output: structure({ RestoredTo: text, SuspendedAccounts: listOf(text) }),
+    readOnly: false,
+    approval: {
+      // A repeated call only completes the promotion that was approved.
+      isExempt: () => !parts.suspension.isDrill(),
+      describe({ UpToDate }) {
+        const restore = parts.suspension.restore?.value;
+        if (restore === undefined) throw notRestored();
+        const effects = [
+          `Make the copy that was restored to ${isoTime(restore.time)} the real server.`,
+          UpToDate
+            ? 'Declare that the old server stopped at that time, and resume all accounts.'
+            : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
+        ];
+        return { effects, accounts: 'all', boundTo: [] };
+      },
+    },
+    audit: ['UpToDate'],
+    async run({ UpToDate }, call) {
+      const { suspension, rows, continuous } = parts;
+      await suspension.load();
+      const { restore } = suspension;
+      if (restore === undefined) throw notRestored();
+      const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
+      if (restore.value.promoted === 'no') {
+        await checkRepository(restore.value, UpToDate, parts);
+        // If the server had no later state, it made no later backup either.
+        const unknown = UpToDate && (await getBackup(rows, unknownBackupsId(restore.value.id)));
+        await call.commit(
+          joinChanges(
+            restoreTable.update(restore, { ...restore.value, promoted }),
+            unknown ? backupTable.delete(unknown) : {},
+          ),
+        );
+        await suspension.load();
+      } else if (restore.value.promoted !== promoted)
+        throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
+      await parts.goLive();
+      // This point stops the old server, so it must be durable before any account is resumed.
+      if (continuous !== undefined && !(await saveFirstPoint(continuous)))
+        throw validationError(
+          `The repository cannot be written: ${continuous.state.problem ?? POINT_IS_WAITING}. Repair that, and run this command again.`,
+        );
+      if (UpToDate) {
+        await retryConflicts(async () => {
+          await suspension.load();
+          await rows.commit(
+            joinChanges(
+              suspension.accounts
+                .filter(({ value }) => value.suspendedBy === restore.value.id)
+                .map(resumption),
+            ),
+          );
+        });
+        await suspension.load();
+      }
+      return {
+        RestoredTo: isoTime(restore.value.time),
+        SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+      };
+    },
+  });
+
+/**
+ * The first point may wait for HSMs that are starting, or for a leader, which is not a failure of the repository. After a
+ * failure, the backup needs a moment to notice that the operator has repaired it.
+ */
+async function saveFirstPoint(backup: Backup): Promise<boolean> {
+  for (const began = performance.now(); ; await delay(RETRY_MS)) {
+    if (await backup.save()) return true;
+    const { problem = POINT_IS_WAITING } = backup.state;
+    if (performance.now() - began > (problem === POINT_IS_WAITING ? FIRST_POINT_MS : REPAIR_MS)) return false;
+  }
+}
+
+const notRestored = () => validationError('This server was not restored, so there is nothing to promote.');
+
+async function checkRepository(
+  { newestPoint }: RestoreRecord,
+  isUpToDate: boolean,
+  { continuous }: BackupParts,
+): Promise<void> {
+  if (isUpToDate && newestPoint === null)
+    throw validationError(
+      'This server went back in time, so it is not up to date: revoked access and destroyed keys may be back. ' +
+        'Promote it without --up-to-date and with a new repository, then resume each account.',
+    );
+  if (isUpToDate && continuous === undefined)
+    throw validationError('Start this server with --backup set to the repository that it was restored from.');
+  const head = await continuous?.peek().catch((error: unknown) => {
+    throw validationError(`The repository cannot be read: ${messageOf(error)}`);
+  });
+  if (isUpToDate && head?.hash !== newestPoint)
+    throw validationError(
+      'The restored point is not the newest of the repository. If the old server still runs, stop it and restore again.',
+    );
+  if (!isUpToDate && head !== undefined)
+    throw validationError(
+      'Without --up-to-date the server needs a new repository: create one with lockholm backup init, and restart with --backup set to it.',
+    );
+}

@@ -1,0 +1,86 @@
+import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { accountId, flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { rootArn } from '../../../base/ids.ts';
+import type { Account } from '../../platform/auth/accounts.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { jobTable } from '../../platform/jobs/job-record.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { bucketTable } from '../../services/s3/index.ts';
+import type { BackupParts } from '../status.ts';
+
+const output = structure({
+  RestoredTo: text,
+  /** Whether an earlier restore suspended the account, so that more was undone than the last one knows of. */
+  SuspendedEarlier: flag,
+  /** What runs as soon as the account is resumed. */
+  Overdue: listOf(text),
+});
+
+export type ResumeFacts = ValueOf<typeof output>;
+
+/** Returns the change that ends an account's suspension. */
+export function resumption(account: Stored<Account>): RowsChange {
+  const { suspendedBy: _, ...value } = account.value;
+  return accountTable.update(account, value);
+}
+
+/** Lets the credentials and timers of a restored account work again. */
+export const resumeAccount = ({ rows, suspension }: BackupParts) =>
+  operatorOperation({
+    name: 'ResumeAccount',
+    input: structure({ AccountId: accountId, DryRun: flag }, ['DryRun']),
+    output,
+    readOnly: false,
+    approval: {
+      isExempt: ({ DryRun }) => DryRun === true,
+      async describe({ AccountId, DryRun }) {
+        if (DryRun) throw validationError('A dry run needs no approval.');
+        const { account, restore } = await findSuspended(suspension, AccountId);
+        const time = account.value.suspendedBy === restore.id ? isoTime(restore.time) : 'an earlier restore';
+        const effects = [
+          `Resume account ${AccountId} (${JSON.stringify(account.value.name)}) as it was at ${time}.`,
+          'Access that was revoked since then works again, and overdue deletions run at once.',
+        ];
+        return { effects, accounts: [account.value.id], boundTo: [] };
+      },
+    },
+    audit: ['AccountId', 'DryRun'],
+    async run({ AccountId, DryRun }, call) {
+      const { account, restore } = await findSuspended(suspension, AccountId);
+      const Overdue = await Array.fromAsync(overdue(rows, AccountId, call.time));
+      if (!DryRun) {
+        call.record.resources.push(rootArn(account.value.id));
+        await call.commit(resumption(account));
+        await suspension.load();
+      }
+      return {
+        RestoredTo: isoTime(restore.time),
+        SuspendedEarlier: account.value.suspendedBy !== restore.id,
+        Overdue,
+      };
+    },
+  });
+
+async function findSuspended(suspension: BackupParts['suspension'], AccountId: string) {
+  await suspension.load();
+  const account = suspension.accounts.find(({ id }) => id === AccountId);
+  const restore = suspension.restore?.value;
+  if (account === undefined || restore === undefined)
+    throw validationError(`Account ${AccountId} is not suspended.`);
+  if (suspension.isDrill())
+    throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+  return { account, restore };
+}
+
+async function* overdue(rows: Rows, account: string, now: number): AsyncGenerator<string> {
+  for await (const {
+    value: { kind, id, due, payload },
+  } of scanAll(rows, jobTable, ''))
+    if (payload.account === account && due <= now) yield `${kind} ${id}, due ${isoTime(due)}`;
+  for await (const { id, value } of scanAll(rows, bucketTable, ''))
+    if (value.account === account && value.lifecycle?.rules.some(({ isEnabled }) => isEnabled))
+      yield `the lifecycle rules of bucket ${id}`;
+}

@@ -1,0 +1,140 @@
+/** The problems of backups, and of a server that was restored from one. */
+
+import { existsSync } from 'node:fs';
+import { replacedPath } from '../../base/files/data-files.ts';
+import type { VolumeClient } from '../../keys/volume-host/client.ts';
+import type { Problems } from '../platform/service/problems.ts';
+import { idsWhere, listed } from '../platform/service/problems.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { listBackups } from './record.ts';
+import type { BackupParts } from './status.ts';
+import type { CapturedDisk } from './volumes/captures.ts';
+import { capturedTimes } from './volumes/captures.ts';
+
+export type WatchedBackup = BackupParts &
+  Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient };
+
+interface BackupState {
+  /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
+  readonly backedUp: number;
+  readonly volumes: readonly CapturedDisk[];
+}
+
+/** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
+const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
+
+/** How long a volume or snapshot may wait for its capture, in milliseconds, given the setting in seconds. */
+export const captureGraceMs = (backupVolumeInterval: number): number =>
+  backupVolumeInterval * 1000 + STALE_MS.repository;
+
+export const backupProblems: Problems<WatchedBackup, BackupState> = {
+  async read({ rows, continuous }) {
+    const newest = (await listBackups(rows)).findLast(
+      ({ value }) => value.status === 'Complete' && value.kind === undefined,
+    );
+    return {
+      volumes: await capturedTimes(rows),
+      backedUp: Math.max(newest?.value.created ?? 0, continuous?.state.newest?.time ?? 0),
+    };
+  },
+  kinds: {
+    HandedOver: {
+      level: 'unready',
+      minutes: 30,
+      summary: 'The server is handed over, and refuses all calls.',
+      advice:
+        'Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.',
+      detect: ({ handOver }) => (handOver.isPaused ? 'the server is handed over' : undefined),
+    },
+    Held: {
+      level: 'unready',
+      minutes: 1,
+      summary:
+        'The server’s data has gone back in time or is a copy, and serving it could lose or revive keys and rights.',
+      advice:
+        '`lockholm recover` says what was lost, and is the way out. If this is a copy that was started by mistake, stop it.',
+      // A held front reports this itself, before it has its parts (server/front/held.ts).
+      detect: () => undefined,
+    },
+    VolumeBackupStale: {
+      level: 'critical',
+      minutes: 60,
+      summary: 'The backup of a volume or snapshot is more than an hour overdue.',
+      advice:
+        'Look for `not captured` in the server’s output, and check that the repository is fast enough for the blocks that change. ' +
+        'The server retries at each `backup-volume-interval`.',
+      detect({ path, suspension, clock, continuous, live, handOver }, state) {
+        if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;
+        const oldest = clock.now() - captureGraceMs(live.current.backupVolumeInterval);
+        const known = new Map(continuous?.state.volumes);
+        return idsWhere(
+          state?.volumes,
+          ({ id, captured, created }) =>
+            (captured === undefined ? created : (known.get(id) ?? Infinity)) < oldest,
+        );
+      },
+    },
+    BackupFailing: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'The backup repository cannot be written or pruned.',
+      advice:
+        'Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows the reason. ' +
+        'The server then catches up. ' +
+        'While it cannot be written, new key material is refused and changes are in no backup.',
+      detect: ({ continuous }) => continuous?.state.problem,
+    },
+    BackupStale: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
+      advice:
+        'Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
+        'If this disk fails, keys created since the last backup are lost, with all data under them.',
+      detect: ({ settings, suspension, clock, path, handOver }, state) =>
+        settings.dev || suspension.isDrill() || handOver.isPaused
+          ? undefined
+          : state &&
+            staleBackup(state, clock.now() - (path === null ? STALE_MS.snapshot : STALE_MS.repository)),
+    },
+    BackupIncomplete: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'The latest keys and users of an HSM cluster may be missing from the backup.',
+      advice:
+        '`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it.',
+      detect: ({ continuous }) =>
+        listed(continuous?.state.newest?.staleClusters.map(({ clusterId }) => clusterId)),
+    },
+    ReplacedDataKept: {
+      level: 'warning',
+      minutes: 60,
+      summary:
+        'The data that `lockholm recover` has replaced is still on disk, with keys that may have been deleted since.',
+      advice: 'Erase the folder `replaced` in the data folder once you need nothing from it.',
+      detect: ({ settings }) =>
+        existsSync(replacedPath(settings.data)) ? replacedPath(settings.data) : undefined,
+    },
+    NotPromoted: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
+      advice:
+        'If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it when you are done.',
+      detect: ({ suspension, settings }) => (suspension.isDrill() ? settings.data : undefined),
+    },
+    AccountsSuspended: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'Accounts are still suspended after a restore.',
+      advice:
+        'The restore may have brought back access that was revoked. Review and resume each account as docs/operate/backup.md describes.',
+      detect: ({ suspension }) => listed(suspension.accounts.map(({ id }) => id)),
+    },
+  },
+};
+
+function staleBackup({ backedUp }: BackupState, oldest: number): string | undefined {
+  if (backedUp === 0) return 'no complete backup is recorded';
+  return backedUp < oldest ? `the newest is of ${new Date(backedUp).toISOString()}` : undefined;
+}

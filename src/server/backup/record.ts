@@ -1,0 +1,162 @@
+/** The record of which backups exist and which times they cover. The custody report relies on it. */
+
+import { randomUUID } from 'node:crypto';
+import { canonicalJson } from '../../base/text/canonical-json.ts';
+import { retryConflicts } from '../platform/database/conflict.ts';
+import type { Rows, Stored } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { defineTable } from '../platform/database/table.ts';
+import type { ClusterImage } from '../services/cloudhsm/index.ts';
+import type { Point } from './repository/point.ts';
+
+/**
+ * A backup may hold any row and any content that the server had from `created` to `completed`, and nothing else. The
+ * record grows before the backup does, and shrinks after it. Times are milliseconds since the epoch.
+ */
+export interface BackupRecord {
+  readonly id: string;
+  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  readonly kind?: 'repository' | 'unknown';
+  /** Absolute, on the server, or a bucket's URL. Empty if it is not known. */
+  readonly path: string;
+  readonly status: 'Running' | 'Complete' | 'Failed' | 'Deleted';
+  /** In a repository, the time of the oldest point that has not been pruned; with a provider, of the first. */
+  readonly created: number;
+  /** Absent while later states may still be added. */
+  readonly completed?: number;
+  /** Absent if the backup holds nothing. */
+  readonly holds?: BackupFacts;
+  /** A repository's retention in days, and the number of its oldest point. */
+  readonly days?: number;
+  readonly firstPoint?: number;
+  /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
+  readonly seal?: number;
+  /** The last timeline that has written to the repository, and its first point. It is absent until a restored server writes. */
+  readonly timeline?: Readonly<{ id: string; from: number }>;
+  /** Set if the server has written to another repository since. */
+  readonly isLeft?: true;
+  /** Names the store, if it is or was in a bucket. Its provider may keep whatever it was ever sent. */
+  readonly provider?: string;
+  readonly deleted?: Deletion;
+  readonly failure?: string;
+  /** The node of several that writes a lone snapshot, and its host. */
+  readonly writer?: Readonly<Record<'node' | 'host', string>>;
+  /** What a complete lone snapshot lacks. */
+  readonly losses?: readonly string[];
+}
+
+export interface BackupFacts {
+  readonly domainKeys: readonly number[];
+  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** The same for clusters on other machines, by `<cluster id> <machine id> <target>`. */
+  readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
+}
+
+/** The images that one machine has made of a cluster for one target. */
+export interface RemoteImages extends Omit<NonNullable<ClusterImage['remote']>, 'recipient'> {
+  readonly clusterId: string;
+  /** When the oldest that is left was made, in milliseconds since the epoch. */
+  readonly since: number;
+  /** Whether the seal of that machine opens any of them. */
+  readonly hostOpens: boolean;
+}
+
+export interface Deletion {
+  readonly time: number;
+  /** `removed`: Lockholm removed the files. `declared`: an operator declared that no copy is left. */
+  readonly how: 'removed' | 'declared';
+  /** The id of its journal entry. */
+  readonly eventId: string;
+}
+
+/** Backups, by id. */
+export const backupTable = defineTable<BackupRecord>({
+  name: 'backup',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+});
+
+/** Returns a unique id that sorts by time, such as `20261124T154512Z-1a2b3c4d`. */
+export function newBackupId(now: number): string {
+  const time = new Date(now).toISOString().replace(/[-:]|\.\d+/g, '');
+  return `${time}-${randomUUID().slice(0, 8)}`;
+}
+
+/** Adds what a point holds to a record. */
+export function withPoint(
+  record: BackupRecord,
+  point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
+): BackupRecord {
+  const hsmImages = { ...record.holds?.hsmImages };
+  const remoteImages = { ...record.holds?.remoteImages };
+  for (const { clusterId, created, content, remote } of point.clusters) {
+    if (remote === undefined) hsmImages[clusterId] ||= content.hostOpens;
+    else {
+      const { machine, target } = remote;
+      const name = `${clusterId} ${machine} ${target}`;
+      const { since = created, hostOpens = false } = remoteImages[name] ?? {};
+      remoteImages[name] = { clusterId, machine, target, since, hostOpens: hostOpens || content.hostOpens };
+    }
+  }
+  const remote = Object.keys(remoteImages).length > 0 && { remoteImages };
+  const domainKeys = [...new Set([...(record.holds?.domainKeys ?? []), ...point.domainKeys])];
+  return { ...record, holds: { domainKeys, hsmImages, ...remote } };
+}
+
+/** Returns the record of a repository that was pruned up to a snapshot. */
+export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRecord {
+  if (record.provider !== undefined) return { ...record, firstPoint: kept.number };
+  const domainKeys = (record.holds?.domainKeys ?? []).filter((id) => id >= Math.min(...kept.domainKeys));
+  // The image of a cluster that could not be backed up is older than the snapshot, and may have erased keys.
+  const stale = kept.clusters.filter((image) =>
+    kept.staleClusters.some(({ clusterId }) => clusterId === image.clusterId),
+  );
+  const created = Math.min(kept.time, ...stale.map((image) => image.created));
+  // The image of a machine that does not answer is old too, which must not count against the keys of other clusters.
+  const remote = Object.entries(record.holds?.remoteImages ?? {}).map(([name, images]) => {
+    const since = kept.clusters.find(({ clusterId }) => clusterId === images.clusterId)?.created ?? kept.time;
+    return [name, { ...images, since: Math.max(images.since, since) }] as const;
+  });
+  const remoteImages = remote.length > 0 && { remoteImages: Object.fromEntries(remote) };
+  return {
+    ...record,
+    created,
+    firstPoint: kept.number,
+    holds: { ...record.holds, domainKeys, ...remoteImages },
+  };
+}
+
+/** Creates or changes a record, unless it would stay the same. */
+export const updateBackup = (
+  rows: Rows,
+  id: string,
+  change: (known: BackupRecord | undefined) => BackupRecord,
+): Promise<void> =>
+  retryConflicts(async () => {
+    const stored = await getBackup(rows, id);
+    const value = change(stored?.value);
+    if (!stored || canonicalJson(value) !== canonicalJson(stored.value))
+      await rows.commit(backupTable.upsert(id, stored, value));
+  });
+
+/** Records that the server writes to no repository but the one with the id `current`. */
+export async function leaveOtherRepositories(rows: Rows, current: string): Promise<void> {
+  for (const { id, value } of await listBackups(rows))
+    if (value.kind === 'repository' && id !== current)
+      await updateBackup(rows, id, (known = value) => ({ ...known, isLeft: true }));
+}
+
+/** Returns the record of a backup in any status, or undefined if the id is unknown. */
+export const getBackup = (rows: Rows, id: string): Promise<Stored<BackupRecord> | undefined> =>
+  rows.get(backupTable, id);
+
+/** Returns all backup records, oldest first. */
+export const listBackups = (rows: Rows): Promise<readonly Stored<BackupRecord>[]> =>
+  Array.fromAsync(scanAll(rows, backupTable, ''));

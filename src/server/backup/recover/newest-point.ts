@@ -1,0 +1,81 @@
+/** Finds the point that a database is compared with at the gate. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Clock } from '../../../base/clock.ts';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import type { Log } from '../../../base/log.ts';
+import { retry } from '../../../base/scheduling/retry.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Database } from '../../platform/database/postgres/database.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { Tables } from '../../platform/database/table.ts';
+import { type Archive, openPoint } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import { listNumbered, type Repository, readIdentity } from '../repository/repository.ts';
+import { openAuthentic } from '../write/point-writer.ts';
+import type { RollParts } from './roll-forward.ts';
+import type { StoredState } from './stored-state.ts';
+
+export interface ReconcilerParts {
+  readonly postgres: PostgresStore;
+  /** Its statements MUST NOT wait for this check. */
+  readonly database: Database;
+  readonly engine: Engine;
+  readonly tables: Tables;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly repository: { readonly path: string; readonly files: Repository } | undefined;
+}
+
+/** Once a loss is known, the repository is probably ahead, and opening without it would make the two diverge. */
+const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
+
+/** Returns the newest point, which is not authenticated yet, or undefined if the repository has none or does not answer in time. */
+export async function findNewest(
+  { repository, log }: ReconcilerParts,
+  hasLost: boolean,
+): Promise<Archive<Point> | undefined> {
+  if (repository === undefined) return undefined;
+  const read = async () => {
+    await readIdentity(repository.files);
+    const name = (await listNumbered(repository.files, 'points')).at(-1);
+    return name === undefined ? undefined : openPoint(repository.files, name);
+  };
+  const ms = hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected;
+  const deadline = performance.now() + ms;
+  const late = delay(ms, undefined, { ref: false }).then(() => Promise.reject(new Error('no answer')));
+  // The outage that has caused a failover may have hit the repository too.
+  const reading = retry(read, { isTransient: () => hasLost && performance.now() < deadline, pauseMs: 1000 });
+  return Promise.race([reading, late]).catch((error: unknown) => {
+    log.warn('the database cannot be compared with the backup repository', { reason: messageOf(error) });
+    return undefined;
+  });
+}
+
+/** Returns undefined unless the point is one of this server's own, and the server is no drill. The backup reports the rest. */
+export async function rollPartsFor(
+  { repository, tables }: ReconcilerParts,
+  { inside, source, parts, journal, restore }: StoredState,
+  newest: Archive<Point> | undefined,
+): Promise<RollParts | undefined> {
+  if (repository === undefined || newest === undefined || restore?.promoted === 'no') return undefined;
+  const authentic = await openAuthentic<Point>(repository.files, newest.name, source).catch(
+    (error: unknown) => void repositoryProblem(error),
+  );
+  if (authentic?.hash !== newest.hash || newest.summary.timeline !== (restore?.id ?? '')) return undefined;
+  return {
+    inside,
+    repository: repository.files,
+    path: repository.path,
+    newest,
+    source,
+    tables,
+    log: parts,
+    journal,
+  };
+}
+
+/** Rethrows an error of the database, its journal or an engine. Any other is the repository's, which the next attempt asks again. */
+export function repositoryProblem(error: unknown): { readonly problem: string } {
+  if (error instanceof CodedError) throw error;
+  return { problem: messageOf(error) };
+}

@@ -1,0 +1,322 @@
+/**
+ * Decides whether the gate of a database opens: docs/internals/decisions/one-history.md.
+ *
+ * Each node leaves its history at the gate. If all that were running find everything that they have seen, the gate opens
+ * at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead. What is still missing
+ * then decides: lost events become a gap, and a lost change to a key or a right holds the server.
+ */
+
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import type { Gap } from '../../log/history/gaps.ts';
+import { findLoss, type History, type Loss } from '../../log/history/history.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
+import { endedSealTable, leaderTable, nodeTable } from '../../platform/database/nodes.ts';
+import type { Queryable } from '../../platform/database/postgres/database.ts';
+import {
+  closeGate,
+  enterGate,
+  type GateHead,
+  type InsideGate,
+  inspectIfOpen,
+  lacksCommit,
+  readGateHead,
+} from '../../platform/database/postgres/gate.ts';
+import { breakHistory, lastRestore } from '../../platform/database/postgres/loader.ts';
+import type { Table, Tables } from '../../platform/database/table.ts';
+import { claimTable } from '../../services/s3/index.ts';
+import { sharedSettingsTable } from '../../settings/shared-row.ts';
+import { progressTable, segmentTable } from '../nodes/records.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import { behindText } from '../write/session.ts';
+import type { Hold } from './hold.ts';
+import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
+import { lastEventUpTo, noteGap } from './pending-gap.ts';
+import {
+  applyPoints,
+  claimRepository,
+  DivergedError,
+  findMissed,
+  mayLeave,
+  POSITION_LEAP,
+  type RollParts,
+} from './roll-forward.ts';
+import {
+  readLiveNodes,
+  readReports,
+  readStoredState,
+  reportedLosses,
+  type StoredState,
+  writeReport,
+} from './stored-state.ts';
+
+/** A node reports this about itself when it comes to the gate. */
+export interface Testimony {
+  readonly node: string;
+  readonly history: History | undefined;
+  /** Whether this node has served since its supervisor started. Only then does it know that its database is no copy. */
+  readonly wasServing: boolean;
+  /** The nodes that it has seen running. */
+  readonly nodes: readonly string[];
+  /** Present if the front has not restarted since. Returns whether a store has every block that it has read. */
+  readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
+}
+
+/** `waiting`: other nodes have yet to report, or to complete a restore. `isIntact`: a running front can continue. `gap` has yet to be journalled. */
+export type Outcome =
+  | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
+  | { readonly is: 'waiting' }
+  | { readonly is: 'held'; readonly hold: Hold };
+
+/** A running node reaches the gate within a second. One that comes later can still close it again. */
+const REPORTS_MS = 2000;
+/** The name of the report that records a hold because of the repository, so that a node without one is held too. */
+const REPOSITORY_REPORT = 'repository';
+/** Stands for a point of another history. No point of this one makes up for it, so only a recovery ends that hold. */
+export const FOREIGN_POINT = Number.MAX_SAFE_INTEGER;
+
+/** These describe the database and its bucket, and stay true. A surviving row of another could delete a live object. */
+const KEPT: readonly Table<object>[] = [
+  claimTable,
+  leaderTable,
+  endedSealTable,
+  progressTable,
+  segmentTable,
+  sharedSettingsTable,
+];
+
+/** Returns the tables that no backup has, and whose rows do not fit a later state. */
+export const emptiedTables = ({ allTables }: Tables): readonly string[] =>
+  allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);
+
+/** One node's passage of the gate. Call `attempt` until the gate is open. */
+export class Reconciler {
+  readonly #parts: ReconcilerParts;
+  readonly #own: Testimony;
+  #arrived: number | undefined;
+  #hasLost = false;
+
+  constructor(parts: ReconcilerParts, own: Testimony) {
+    [this.#parts, this.#own] = [parts, own];
+  }
+
+  /** Rejects if the database or an engine fails. Nothing in the database has changed then, except this node's report. */
+  async attempt(): Promise<Outcome> {
+    const { database } = this.#parts;
+    if ((await lastRestore(database))?.isComplete === false) return { is: 'waiting' };
+    const passed = await inspectIfOpen(database, async (inside): Promise<Outcome | undefined> => {
+      const state = await this.#read(inside);
+      if (state === undefined) return this.#passEmpty(inside.head);
+      if ((await this.#findOwnLoss(state)) !== 'nothing') return undefined;
+      return { is: 'open', head: inside.head, gap: state.pendingGap, isIntact: await this.#isIntact(state) };
+    });
+    if (passed !== undefined) return passed;
+    const reported = await enterGate(database, (inside) => this.#report(inside));
+    if (reported !== undefined) return reported;
+    const newest = await findNewest(this.#parts, this.#hasLost);
+    return enterGate(database, (inside) => this.#decide(inside, newest));
+  }
+
+  #read(inside: InsideGate): Promise<StoredState | undefined> {
+    return readStoredState(inside, this.#parts.postgres, this.#parts.engine);
+  }
+
+  /** The folder of a node that has not served may come from another database. Only the log's id is authentic. */
+  #historyFor(head: GateHead, log?: string): History | undefined {
+    const { history, wasServing } = this.#own;
+    return wasServing || history?.commit.id === head.id || history?.log === log ? history : undefined;
+  }
+
+  #passEmpty(head: GateHead): Outcome {
+    if (this.#historyFor(head) === undefined) return { is: 'open', head, gap: null, isIntact: false };
+    const reason =
+      'The database has no audit log or no keys, although this node has seen them there. Restore a backup.';
+    return { is: 'held', hold: { reason, isNode: true } };
+  }
+
+  async #findOwnLoss(state: StoredState): Promise<Loss> {
+    const history = this.#historyFor(state.inside.head, state.log);
+    return history === undefined ? 'nothing' : findLoss(history, state);
+  }
+
+  /** Whether a running front can continue. Unlike a history, its caches are also spoilt by a loss that was accepted. */
+  async #isIntact(state: StoredState): Promise<boolean> {
+    const { inside, gaps, parts } = state;
+    const { history, isContinuedBy } = this.#own;
+    if (history === undefined || isContinuedBy === undefined || history.commit.id !== inside.head.id)
+      return false;
+    return (
+      state.pendingGap === null &&
+      (gaps.at(-1)?.number ?? 0) === history.gaps &&
+      (await lacksCommit(inside, history.commit, history.commit)) === false &&
+      (await this.#findOwnLoss(state)) === 'nothing' &&
+      isContinuedBy(parts.store)
+    );
+  }
+
+  /** Leaves this node's report. Returns undefined if the repository must be asked. */
+  async #report(inside: InsideGate): Promise<Outcome | undefined> {
+    const state = await this.#read(inside);
+    if (state === undefined) return this.#passEmpty(await countOpening(inside));
+    const { node, wasServing } = this.#own;
+    const loss = await this.#findOwnLoss(state);
+    if (inside.head.isOpen && loss !== 'decisions') return this.#recordLateLoss(state, loss);
+    const isConfirming = await this.#isIntact(state);
+    const history = this.#historyFor(inside.head, state.log) ?? null;
+    await writeReport(inside, { node, history, isConfirming, wasServing, point: null });
+    const { reports, isComplete } = await this.#readReports(inside);
+    if (isComplete && reports.every((each) => each.isConfirming)) return this.#open(inside, null, true);
+    this.#hasLost = (await reportedLosses(state)).some((each) => each !== 'nothing');
+    await closeGate(inside);
+    this.#arrived ??= performance.now();
+    return isComplete || performance.now() - this.#arrived >= REPORTS_MS ? undefined : { is: 'waiting' };
+  }
+
+  async #readReports(inside: InsideGate) {
+    const reports = await readReports(inside);
+    const reported = new Set(reports.filter(({ isCurrent }) => isCurrent).map(({ node }) => node));
+    return { reports, isComplete: (await readLiveNodes(inside)).every(({ id }) => reported.has(id)) };
+  }
+
+  /** The gate has opened without this node, which knows of more than the others did. */
+  async #recordLateLoss(state: StoredState, loss: Loss): Promise<Outcome> {
+    const { inside, journal, pendingGap } = state;
+    const { history, wasServing } = this.#own;
+    const from = loss === 'events' ? await lastEventUpTo(journal, history?.time ?? 0) : undefined;
+    const gap =
+      from === undefined
+        ? pendingGap
+        : await noteGap(state, { from, to: this.#parts.clock.now(), isRolledForward: false });
+    if (loss === 'nothing') return { is: 'waiting' };
+    if (!wasServing) return { is: 'open', head: inside.head, gap, isIntact: false };
+    await acceptLostCommits(inside);
+    return this.#open(inside, gap, false);
+  }
+
+  async #decide(inside: InsideGate, newest: Archive<Point> | undefined): Promise<Outcome> {
+    const found = await this.#read(inside);
+    // Another node may have opened the gate meanwhile.
+    if (inside.head.isOpen) return { is: 'waiting' };
+    if (found === undefined) return closeGate(inside).then(() => ({ is: 'waiting' }));
+    const { reports, isComplete } = await this.#readReports(inside);
+    await inside.query('SAVEPOINT compared');
+    const hold = async (held: Omit<Hold, 'isNode'>, lacked?: Archive<Point>): Promise<Outcome> => {
+      await inside.query('ROLLBACK TO compared');
+      await (lacked ? holdForRepository(inside, lacked.summary.number) : closeGate(inside));
+      return { is: 'held', hold: { ...held, isNode: true } };
+    };
+    const roll = await rollPartsFor(this.#parts, found, newest);
+    const ahead = roll && (await this.#catchUp(roll));
+    if (ahead !== undefined && 'reason' in ahead) return hold(ahead, newest);
+    if (reports.some(({ point }) => point !== null && point >= FOREIGN_POINT))
+      return hold({
+        reason:
+          'A node has found a point of another server in its backup repository. If that server has replaced these nodes, stop them.',
+      });
+    // An older copy of the repository must not end the hold.
+    if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
+      return hold({
+        reason:
+          'A node has found this database behind a point of its backup repository that this node cannot read.',
+      });
+
+    const state = (ahead && (await this.#read(inside))) || found;
+    const losses = await reportedLosses(state);
+    const end = ahead?.end ?? state.journal.lastTime;
+    const forward = roll && ahead && { repository: roll.path, point: roll.newest.hash };
+    const isUnasked = this.#parts.repository !== undefined && roll === undefined;
+    if (losses.includes('decisions')) return hold({ reason: lostDecisions(end, isUnasked), forward });
+    const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
+    // A node that has not reported may have answered calls in the lost time.
+    const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
+    if (roll && ahead?.leaves) {
+      // The feed then begins after that point, so the next one has all rows.
+      const position = [inside.head, roll.newest.summary]
+        .map((each) => BigInt(each.position))
+        .reduce((a, b) => (a > b ? a : b));
+      await breakHistory(inside, [nodeTable.name], String(position + POSITION_LEAP));
+    } else if (roll && ahead) {
+      const claimed = await claimRepository(roll).catch(repositoryProblem);
+      if (typeof claimed !== 'string')
+        return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
+      await breakHistory(inside, emptiedTables(this.#parts.tables), claimed);
+    }
+    const isRolledForward = ahead !== undefined && ahead.leaves === undefined;
+    const facts = {
+      isRolledForward,
+      from: end,
+      to: this.#parts.clock.now(),
+      ...(ahead?.leaves && { leaves: ahead.leaves }),
+    };
+    const gap = isGap ? await noteGap(state, facts) : state.pendingGap;
+    // A copy that was started with a node's folder has lost commits too, and must not get the original's hosts.
+    if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
+      await acceptLostCommits(inside);
+    return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
+  }
+
+  /** Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must not be applied. */
+  async #catchUp(
+    parts: RollParts,
+  ): Promise<{ end: number; leaves?: string } | Omit<Hold, 'isNode'> | undefined> {
+    const { newest, path } = parts;
+    const behind = behindText(path, newest.summary);
+    try {
+      const missed = await findMissed(parts);
+      if (missed.points.length === 0) return undefined;
+      // A copy of the database has the seal too, and its deletions must never reach the original.
+      const { wasServing, nodes } = this.#own;
+      if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
+        return await applyPoints(parts, missed).then(
+          (end) => ({ end }),
+          async (error: unknown) => {
+            // The gate has opened while the repository was away. If only events were lost, the database is right.
+            if (!(error instanceof DivergedError && (await mayLeave(parts, missed)))) throw error;
+            await parts.inside.query('ROLLBACK TO compared');
+            return { end: missed.base.time, leaves: newest.hash };
+          },
+        );
+      const reason = `${behind} Its database ends at ${isoTime(parts.journal.lastTime)}. No running node can tell whether that was put back, or is a copy.`;
+      return { reason, forward: { repository: path, point: newest.hash } };
+    } catch (error) {
+      const { problem } = repositoryProblem(error);
+      const advice =
+        error instanceof DivergedError ? 'A restore would undo those.' : 'A restore would lose the least.';
+      return { reason: `${behind} It cannot be rolled forward: ${problem}. ${advice}` };
+    }
+  }
+
+  async #open(inside: InsideGate, gap: Gap | null, isIntact: boolean): Promise<Outcome> {
+    return { is: 'open', head: await countOpening(inside), gap, isIntact };
+  }
+}
+
+/** Closes the gate of a database that lacks the point with this number. */
+export async function holdForRepository(database: Queryable, point: number): Promise<void> {
+  await writeReport(database, {
+    node: REPOSITORY_REPORT,
+    history: null,
+    isConfirming: false,
+    wasServing: false,
+    point,
+  });
+  await closeGate(database);
+}
+
+/** Makes every node check the database before it writes again, and returns the head. */
+export async function countOpening(inside: InsideGate): Promise<GateHead> {
+  await inside.query('DELETE FROM lockholm.report');
+  await inside.query('UPDATE lockholm.head SET opening = opening + 1');
+  return readGateHead(inside);
+}
+
+/** Afterwards no node or host misses a commit that it has seen before. */
+export const acceptLostCommits = (inside: InsideGate) =>
+  inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
+
+const lostDecisions = (from: number, isUnasked: boolean): string =>
+  `The database has lost changes to keys or rights that were made after ${isoTime(from)}, as in a failover to an ` +
+  'asynchronous standby. Revoked rights and disabled keys would work again. ' +
+  (isUnasked
+    ? 'The backup repository may have them, but cannot be read: repair that, and the server continues.'
+    : 'No backup repository has them. If the former primary still does, go back to it.');

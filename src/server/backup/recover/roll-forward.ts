@@ -1,0 +1,247 @@
+/**
+ * Brings the database of nodes up to the newest point of its repository, within the transaction of the gate.
+ *
+ * The database is at some state between two points. The later points have each row that changed after the earlier one,
+ * and the rest of the journal, so applying them gives exactly the state of the newest. That holds only if the database
+ * has nothing that they lack, which is checked on the way. Every point is authenticated, and chained to the next.
+ */
+import { hash, randomUUID } from 'node:crypto';
+import { TILES_FOLDER } from '../../../base/files/data-files.ts';
+import { decodeRecords } from '../../convert/segments/records.ts';
+import { eventAt } from '../../log/history/history.ts';
+import { bundlesInDatabase } from '../../log/tree/bundle-store.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import { entryTime } from '../../platform/audit/entry.ts';
+import { isRowsChanged } from '../../platform/audit/fresh-rows/entries.ts';
+import {
+  type Extension,
+  extendLog,
+  type LogParts,
+  type StoredHead,
+} from '../../platform/audit/journal/head.ts';
+import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
+import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
+import { type Row, StoreError } from '../../platform/database/contract.ts';
+import type { InsideGate } from '../../platform/database/postgres/gate.ts';
+import { replaceRows } from '../../platform/database/postgres/loader.ts';
+import { decodeRow } from '../../platform/database/row-content.ts';
+import type { Tables } from '../../platform/database/table.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
+import { type Archive, ArchiveWriter, readRecords } from '../repository/archive.ts';
+import { readCopy } from '../repository/copies.ts';
+import { outlineOf, type Point, type RecordHead, rowOfRecord } from '../repository/point.ts';
+import { copyName, endName, pointName, putFile, type Repository } from '../repository/repository.ts';
+import { openAuthentic } from '../write/point-writer.ts';
+import { hasPoint } from '../write/session.ts';
+import type { SealedSource } from '../write/source.ts';
+
+export interface RollParts {
+  readonly inside: InsideGate;
+  readonly repository: Repository;
+  readonly path: string;
+  /** It MUST be authentic. */
+  readonly newest: Archive<Point>;
+  readonly source: SealedSource;
+  readonly tables: Tables;
+  readonly log: LogParts;
+  /** The journal as the gate found it. */
+  readonly journal: LogSnapshot;
+}
+
+/** `base` is the last point that the database has. */
+export interface Missed {
+  readonly base: Point;
+  readonly points: readonly Archive<Point>[];
+}
+
+const PAGE_ROWS = 500;
+/** A former primary does not reach the position of a claim, so its leader finds itself behind. */
+export const POSITION_LEAP = 1_000_000_000n;
+
+const cannot = (why: string): BackupError => new BackupError('behind', why);
+/** The database has continued from before the newest point. */
+export class DivergedError extends BackupError {
+  constructor() {
+    super('behind', 'the database has changes that the repository lacks');
+  }
+}
+
+/** Returns the points that the database lacks, oldest first. Rejects with BackupError. */
+export async function findMissed(parts: RollParts): Promise<Missed> {
+  const { inside, repository, newest, source, journal } = parts;
+  const points: Archive<Point>[] = [];
+  let point = newest;
+  while (!(await hasPoint(repository, point, inside.head.position, journal))) {
+    const { number, previous, hasChanges, schema, timeline } = point.summary;
+    if (!hasChanges || schema !== inside.head.schema || timeline !== newest.summary.timeline)
+      throw cannot(`${point.name} does not continue from this database`);
+    points.push(point);
+    point = await openAuthentic<Point>(repository, pointName(number - 1), source);
+    if (point.hash !== previous) throw cannot(`${point.name} was replaced`);
+    // The database ends a transaction that is silent for long.
+    await inside.query('SELECT');
+  }
+  return { base: point.summary, points: points.reverse() };
+}
+
+/** Applies the points, and returns the time of their last entry. Rejects with BackupError, after which nothing may be committed. */
+export async function applyPoints(parts: RollParts, { base, points }: Missed): Promise<number> {
+  const { inside, repository } = parts;
+  const unexplained = await changedSince(parts, base);
+  const journal = new JournalTail(parts, base.journal.size);
+  let unnumbered: EncodedEvent[] = [];
+  for (const point of points) {
+    const rows: Row[] = [];
+    let envelopes: Buffer | undefined;
+    unnumbered = [];
+    for await (const [head, body] of readRecords(repository, point)) {
+      if (head[0] === 'row') {
+        unexplained.delete(`${head[1]} ${head[2]}`);
+        if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
+      } else if (head[0] === 'outbox') unnumbered.push(eventOfRecord(head, body));
+      // The writer follows each range of a segment's log with that of its bodies. Offset 0 has the headers.
+      else if (head[0] !== 'range') continue;
+      else if (head[2] === 0) journal.beginSegment();
+      else if (head[1].endsWith('.log')) envelopes = body;
+      else await journal.add(decodeRecords(envelopes, body));
+    }
+    await putRows(parts, rows);
+    if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
+  }
+  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw new DivergedError();
+  return journal.finish(unnumbered);
+}
+
+/**
+ * Whether the points may be left behind: the database has their every change to a key or a right, and no other database
+ * has claimed the repository among them. Rejects with BackupError.
+ */
+export async function mayLeave(
+  { repository, journal }: RollParts,
+  { base, points }: Missed,
+): Promise<boolean> {
+  if (points.some(({ summary }) => BigInt(summary.position) - BigInt(base.position) >= POSITION_LEAP))
+    return false;
+  const missing = new Set<string>();
+  const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
+  for (const point of points) {
+    let envelopes: Buffer | undefined;
+    for await (const [head, body] of readRecords(repository, point))
+      if (head[0] === 'outbox') note(eventOfRecord(head, body));
+      else if (head[0] !== 'range' || head[2] === 0) continue;
+      else if (head[1].endsWith('.log')) envelopes = body;
+      else decodeRecords(envelopes, body).forEach(note);
+  }
+  for (const { id } of journal.unnumbered) missing.delete(id);
+  for await (const { id } of journal.read(base.journal.size, 'own')) missing.delete(id);
+  return missing.size === 0;
+}
+
+const eventOfRecord = ([, id, size]: Extract<RecordHead, { 0: 'outbox' }>, bytes: Buffer): EncodedEvent => ({
+  id,
+  envelope: bytes.subarray(0, size),
+  body: bytes.subarray(size),
+});
+
+/** Returns the rows that belong in a backup, and have changed in the database after a point. */
+async function changedSince({ inside, tables }: RollParts, { position }: Point): Promise<Set<string>> {
+  const names = tables.allTables.filter(({ backup }) => backup !== 'never').map(({ name }) => name);
+  const sql =
+    "SELECT DISTINCT tbl || ' ' || id AS key FROM lockholm.change WHERE position > $1 AND tbl = ANY ($2)";
+  return new Set((await inside.query<{ key: string }>(sql, [position, names])).map(({ key }) => key));
+}
+
+/** The content of objects and volumes is outside the database, so only bundles of tiles are fetched. */
+async function putRows({ inside, repository }: RollParts, rows: readonly Row[]): Promise<void> {
+  await replaceRows(inside, rows);
+  for (const row of rows.filter(({ table, version }) => table === bundleTable.name && version > 0)) {
+    const { sha256 } = decodeRow<Bundle>(row).value;
+    const chunks: Buffer[] = [];
+    const name = copyName(`${TILES_FOLDER}/${sha256}`);
+    // The leader rebuilds a missing bundle from the journal.
+    await readCopy(repository, name, (chunk) => chunks.push(chunk)).catch(ignoreDamage);
+    const bytes = Buffer.concat(chunks);
+    if (hash('sha256', bytes, 'hex') === sha256) await bundlesInDatabase(inside).write(sha256, bytes);
+  }
+}
+
+/** Compares the entries of the points with those that the database has, and appends the others. */
+class JournalTail {
+  /** The index of the next entry of the points. */
+  size: number;
+  readonly #parts: RollParts;
+  #stored: StoredHead;
+  #isNewSegment = false;
+  /** The events that wait in the database, and that no point has had so far. */
+  readonly #waiting: Map<string, EncodedEvent>;
+
+  constructor(parts: RollParts, size: number) {
+    [this.#parts, this.size, this.#stored] = [parts, size, parts.journal.stored];
+    this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
+  }
+
+  /** Later points continue the same files only if the database begins its segments at the same entries. */
+  beginSegment(): void {
+    this.#isNewSegment = this.size >= this.#parts.journal.size;
+  }
+
+  async add(events: readonly EncodedEvent[]): Promise<void> {
+    const { journal } = this.#parts;
+    const known = Math.min(events.length, Math.max(0, journal.size - this.size));
+    const last = events[known - 1];
+    if (last !== undefined && (await eventAt(journal, this.size + known - 1)) !== last.id)
+      throw new DivergedError();
+    this.size += events.length;
+    for (const { id } of events) this.#waiting.delete(id);
+    if (known < events.length) await this.#extend({ events: events.slice(known) });
+  }
+
+  /** Appends the events that had no index yet, and removes the batches that they came in. */
+  async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
+    const { size, taken, writers } = this.#parts.journal;
+    if (size > this.size) throw new DivergedError();
+    for (const { id } of unnumbered) this.#waiting.delete(id);
+    // A call's event can reach the standby just before the cut of a point sees it. The change of a row cannot.
+    const others = [...this.#waiting.values()];
+    if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw new DivergedError();
+    const { lastTime } = this.#stored.head;
+    const changes = writers.finish(this.size, lastTime, false);
+    await this.#extend({ events: [...unnumbered, ...others], taken, changes });
+    return lastTime;
+  }
+
+  async #extend(
+    extension: Omit<Extension, 'now'> & { readonly events: readonly EncodedEvent[] },
+  ): Promise<void> {
+    const now = extension.events.reduce((latest, event) => Math.max(latest, entryTime(event)), 0);
+    const isNewSegment = this.#isNewSegment;
+    const extended = await extendLog(this.#parts.log, this.#stored, { ...extension, now, isNewSegment });
+    if (extended === undefined)
+      throw new StoreError('unavailable', 'another process is writing the audit log');
+    [this.#stored, this.#isNewSegment] = [extended, false];
+  }
+}
+
+/**
+ * Takes the name of the next point, with a point that changes nothing, and returns its position. A leader that still runs
+ * on the former primary can then write no more, and of two copies only one continues. Rejects if the name is taken.
+ */
+export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
+  const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
+  const position = String(BigInt(last.position) + POSITION_LEAP);
+  // It keeps the writer, so that the nodes which vouch for that can repeat the work after a kill.
+  const point = {
+    ...last,
+    number: last.number + 1,
+    id: randomUUID(),
+    previous: newest.hash,
+    position,
+    content: null,
+  };
+  const archive = new ArchiveWriter(repository, pointName(point.number));
+  for await (const [head, body] of readRecords(repository, newest))
+    if (head[0] === 'outbox') await archive.add(head, body);
+  await archive.publish(point, source.authenticator, outlineOf(point));
+  await putFile(repository, endName(point.number), '');
+  return position;
+}

@@ -1,0 +1,49 @@
+/** A server's access to a repository, through the process in main.ts. */
+
+import { CallProcess } from '../../../base/processes/call-process.ts';
+import { programFile } from '../../../base/program-file.ts';
+import type { BackupKey } from '../../../keys/seal/state.ts';
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import { BackupError } from '../errors.ts';
+import { guardRemovals, type RepositoryAccess, type UnguardedAccess } from './removals.ts';
+
+export interface RepositoryPlace {
+  /** An absolute path, or the bucket's URL. */
+  readonly path: string;
+  readonly bucket?: { readonly settings: BucketSettings; readonly key: BackupKey } | undefined;
+}
+
+export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
+  new CallProcess(programFile('server/backup/repository/main'), { path, bucket });
+
+/** A copy is left out, because it only adds content that never changes. */
+const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
+
+/** Returns an access whose calls reject once `signal` aborts. `confirm` precedes each change, and can reject it. */
+export function accessThrough(
+  child: CallProcess,
+  signal: AbortSignal,
+  confirm?: () => Promise<void>,
+): RepositoryAccess {
+  const method =
+    (name: keyof UnguardedAccess) =>
+    async (...args: readonly unknown[]): Promise<never> => {
+      if (confirm !== undefined && CONFIRMED.has(name)) await confirm();
+      signal.throwIfAborted();
+      return (await child.call(name, args).catch((error: Error & { code?: string }) => {
+        throw error.code === 'damaged' ? new BackupError('damaged', error.message) : error;
+      })) as never;
+    };
+  return guardRemovals({
+    list: method('list'),
+    size: method('size'),
+    read: method('read'),
+    append: method('append'),
+    publish: method('publish'),
+    remove: method('remove'),
+    outline: method('outline'),
+    probe: method('probe'),
+    removeEarlierCopies: method('removeEarlierCopies'),
+    copy: method('copy'),
+  });
+}

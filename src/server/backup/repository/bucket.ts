@@ -1,0 +1,233 @@
+/** A repository in a bucket of another S3 store, which gets only ciphertext: docs/internals/formats/backup-bucket.md. */
+
+import { randomUUID } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { assertDefined } from '../../../base/ids.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
+import type { BucketClient } from '../../platform/bucket/client.ts';
+import { BucketError } from '../../platform/bucket/errors.ts';
+import { BackupError, missingFile } from '../errors.ts';
+import {
+  CHUNK_SIZE,
+  generationIn,
+  HEADER_SIZE,
+  Layout,
+  matchesHash,
+  type RepositoryCipher,
+} from './cipher.ts';
+import { COPY_CHUNK } from './copies.ts';
+import { IDENTITY_FILE, identityText, readIdentity, type WritableRepository } from './repository.ts';
+
+/** Objects up to this size are fetched with one request. */
+const SMALL_BYTES = 128 * 1024;
+/** A read of `COPY_CHUNK` bytes is followed by more, so it fetches this many chunks. */
+const READ_AHEAD_CHUNKS = 128;
+/** Bounds the memory that a hostile listing can take. */
+const MAX_LISTED = 2_000_000;
+/** Copies are listed in groups, by their encrypted names. */
+const GROUPS = Array.from({ length: 16 }, (_, i) => `files/0${i.toString(16)}`);
+
+/** Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy. */
+export const generationOfCopy = (objectKey: string): number =>
+  Number(/^files\/(\d{1,9})\/0[0-9a-f]\/[\w-]+$/.exec(objectKey)?.[1]);
+
+/** Creates an empty repository under an unused prefix. Rejects with BackupError `target` or BucketError. */
+export async function initBucketRepository(client: BucketClient, id: string): Promise<void> {
+  const notEmpty = new BackupError('target', `${client.url} is not empty: name an unused prefix`);
+  for await (const { key } of client.list()) if (!key.startsWith('probe/')) throw notEmpty;
+  await client.checkAccess();
+  if (!(await client.put(IDENTITY_FILE, Buffer.from(identityText(id)), { ifAbsent: true }))) throw notEmpty;
+}
+
+/** Returns the keys in a folder of the bucket, in order. */
+export async function listKeys(client: BucketClient, folder: string): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const { key } of client.list(`${folder}/`))
+    if (keys.push(key) > MAX_LISTED)
+      throw new BackupError('unavailable', `${client.url}/${folder} has too many objects`);
+  return keys.sort();
+}
+
+/** One object, with the part of it that was read last. */
+class StoredFile {
+  readonly layout: Layout;
+  readonly #client: BucketClient;
+  readonly #cipher: RepositoryCipher;
+  readonly #name: string;
+  readonly #key: string;
+  readonly #size: number;
+  /** The whole of a small object, or the header of a large one. */
+  #start: Buffer | undefined;
+  #window: { readonly at: number; readonly bytes: Buffer } = { at: 0, bytes: Buffer.alloc(0) };
+
+  constructor(client: BucketClient, cipher: RepositoryCipher, name: string, key: string, size: number) {
+    this.layout = new Layout(key, size);
+    this.#client = client;
+    this.#cipher = cipher;
+    this.#name = name;
+    this.#key = key;
+    this.#size = size;
+  }
+
+  async read(at: number, size: number): Promise<Buffer> {
+    const end = Math.min(at + size, this.layout.size);
+    let window = this.#window;
+    if (this.#start === undefined || at < window.at || end > window.at + window.bytes.length) {
+      const first = Math.min(Math.floor(at / CHUNK_SIZE), this.layout.chunks - 1);
+      const after = Math.max(
+        Math.ceil(end / CHUNK_SIZE),
+        first + (size < COPY_CHUNK ? 1 : READ_AHEAD_CHUNKS),
+      );
+      window = { at: first * CHUNK_SIZE, bytes: await this.#decrypt(first, after) };
+      this.#window = window;
+    }
+    return window.bytes.subarray(at - window.at, end - window.at);
+  }
+
+  async outline(): Promise<{ seal: number; text: string } | undefined> {
+    const header = await this.#header();
+    if (this.#cipher.isOwn(header)) return undefined;
+    if (!(await matchesHash(this.#key, this.#client.read(this.#key, { end: this.#size })))) return undefined;
+    const text = (await this.#fetch(this.layout.outlineAt, this.layout.hashAt)).toString();
+    return { seal: generationIn(header), text };
+  }
+
+  async #decrypt(first: number, after: number): Promise<Buffer> {
+    const header = await this.#header();
+    if (!this.#cipher.isOwn(header)) throw this.#damaged('damaged, or encrypted for another seal');
+    const stored = await this.#fetch(this.layout.chunkAt(first), this.layout.chunkAt(after));
+    const bytes = this.#cipher.decrypt(this.#key, header, this.layout, first, stored);
+    if (bytes === undefined) throw this.#damaged('damaged');
+    return bytes;
+  }
+
+  async #header(): Promise<Buffer> {
+    if (this.layout.size < 0) throw this.#damaged('damaged');
+    this.#start ??= await this.#fetch(0, this.#size <= SMALL_BYTES ? this.#size : HEADER_SIZE);
+    return this.#start.subarray(0, HEADER_SIZE);
+  }
+
+  async #fetch(start: number, end: number): Promise<Buffer> {
+    if (this.#start !== undefined && end <= this.#start.length) return this.#start.subarray(start, end);
+    return buffer(this.#client.read(this.#key, { start, end })).catch((error: unknown) => {
+      const code = error instanceof BucketError && error.code;
+      throw code === 'missing' || code === 'damaged' ? this.#damaged(code) : error;
+    });
+  }
+
+  #damaged(problem: string): BackupError {
+    const where = this.#key === this.#name ? '' : ` (${this.#key})`;
+    return new BackupError('damaged', `${this.#name}${where} is ${problem}`);
+  }
+}
+
+/** Streams a file to the bucket. The object appears only when `finish` is called. */
+function beginUpload(client: BucketClient, cipher: RepositoryCipher, key: string) {
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  const writer = writable.getWriter();
+  let outline = '';
+  const stored = client.put(
+    key,
+    cipher.encrypt(key, readable, () => outline),
+    { ifAbsent: true },
+  );
+  // The next call reports the failure.
+  stored.catch((error: unknown) => writer.abort(error)).catch(() => undefined);
+  return {
+    write: (bytes: Uint8Array): Promise<unknown> => writer.write(bytes).catch(() => stored),
+    async finish(text: string): Promise<boolean> {
+      outline = text;
+      await writer.close().catch(() => undefined);
+      return stored;
+    },
+    abort: () => void writer.abort(new Error('the upload was abandoned')).catch(() => undefined),
+  };
+}
+
+export function bucketRepository(
+  client: BucketClient,
+  cipher: RepositoryCipher,
+  progress?: () => void,
+): WritableRepository {
+  const uploads = new Map<string, ReturnType<typeof beginUpload>>();
+  const files = new LruCache<StoredFile>({ bytes: Infinity, sizeOf: () => 0, entries: 4 });
+  const copies = `files/${cipher.generation}`;
+  let isChecked = false;
+
+  function keyOf(name: string): string {
+    if (!name.startsWith('files/')) return name;
+    const encrypted = cipher.encryptName(name);
+    return `${copies}/0${encrypted.toString('hex', 0, 1)[0]}/${encrypted.toString('base64url')}`;
+  }
+
+  /** Always asks the store, because callers find out in this way whether a file is still there. */
+  async function open(name: string): Promise<StoredFile | undefined> {
+    const key = keyOf(name);
+    files.delete(name);
+    const size = await client.size(key);
+    if (size === undefined) return undefined;
+    const file = new StoredFile(client, cipher, name, key, size);
+    files.set(name, file);
+    return file;
+  }
+
+  const repository: WritableRepository = {
+    async list(folder) {
+      if (folder === 'partial') return [...uploads.keys()].sort();
+      if (folder === 'files') return GROUPS;
+      if (!GROUPS.includes(folder)) return listKeys(client, folder);
+      const keys = await listKeys(client, folder.replace('files', copies));
+      const decrypt = (key: string) =>
+        cipher.decryptName(Buffer.from(key.split('/').at(-1) ?? '', 'base64url'));
+      return keys.flatMap((key) => decrypt(key) ?? []).sort();
+    },
+    async size(name) {
+      if (name === IDENTITY_FILE) return (await client.get(name, 1024))?.length;
+      const file = await open(name);
+      return file && Math.max(0, file.layout.size);
+    },
+    async read(name, at, size) {
+      const bytes =
+        name === IDENTITY_FILE
+          ? (await client.get(name, 1024))?.subarray(at, at + size)
+          : await (files.get(name) ?? (await open(name)))?.read(at, size);
+      if (bytes === undefined) throw missingFile(name);
+      return bytes;
+    },
+    outline: async (name) => (await open(name))?.outline(),
+    async append({ id, name }, at, bytes) {
+      if (at === 0) uploads.set(id, beginUpload(client, cipher, keyOf(name)));
+      await assertDefined(uploads.get(id), 'upload').write(bytes);
+    },
+    publish({ id }, outline = '') {
+      const upload = assertDefined(uploads.get(id), 'upload');
+      uploads.delete(id);
+      return upload.finish(outline);
+    },
+    async remove(name) {
+      files.delete(name);
+      uploads.get(name)?.abort();
+      uploads.delete(name);
+      if (!name.startsWith('partial/')) await client.remove(keyOf(name));
+    },
+    async probe() {
+      await readIdentity(repository);
+      if (isChecked) {
+        const key = `probe/${randomUUID()}`;
+        await client.put(key, Buffer.alloc(0));
+        await client.remove(key);
+      } else await client.checkAccess();
+      isChecked = true;
+    },
+    async removeEarlierCopies() {
+      // Generations begin at 1, so this spares most servers a listing.
+      if (cipher.generation === 1) return;
+      for await (const { key } of client.list('files/')) {
+        if (!(generationOfCopy(key) < cipher.generation)) continue;
+        await client.remove(key);
+        progress?.();
+      }
+    },
+  };
+  return repository;
+}

@@ -1,0 +1,35 @@
+/** The process through which a server reaches a repository, so that a hung mount blocks none of its own threads. */
+
+import {
+  authoritiesFile,
+  followExtraAuthorities,
+  TrustMaterial,
+} from '../../../base/files/trust/material.ts';
+import { serveCalls } from '../../../base/processes/call-process.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import type { RepositoryPlace } from './access.ts';
+import { bucketRepository } from './bucket.ts';
+import { RepositoryCipher } from './cipher.ts';
+import { writeCopy } from './copies.ts';
+import { folderRepository } from './folder.ts';
+import type { UnguardedAccess } from './removals.ts';
+
+const { NODE_EXTRA_CA_CERTS: extra } = process.env;
+if (extra) followExtraAuthorities(new TrustMaterial(authoritiesFile('NODE_EXTRA_CA_CERTS', extra)));
+
+serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
+  const repository = bucket
+    ? bucketRepository(
+        new BucketClient(bucket.settings, { progress }),
+        new RepositoryCipher(bucket.key),
+        progress,
+      )
+    : folderRepository(path);
+  const copies = new TaskQueue();
+  return {
+    ...repository,
+    // Two points can name the same file. The second must not count on a copy that is not durable yet.
+    copy: (name, source) => copies.run(() => writeCopy(repository, name, source, progress), name),
+  };
+});

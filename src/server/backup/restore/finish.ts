@@ -1,0 +1,137 @@
+/** Completes a restore at the first start, in one commit, before any request is served. */
+
+import { rm } from 'node:fs/promises';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { holdPath, pendingRestorePath } from '../../../base/files/data-files.ts';
+import { syncFolder } from '../../../base/files/durable-file.ts';
+import { rootArn } from '../../../base/ids.ts';
+import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import { beginNewLog } from '../../log/identity.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import type { Queryable } from '../../platform/database/postgres/database.ts';
+import { completeRestore } from '../../platform/database/postgres/loader.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
+import type { EventParts } from '../../platform/service/server-event.ts';
+import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
+import type { ClusterImages } from '../../services/cloudhsm/index.ts';
+import { backupTable, listBackups, withPoint } from '../record.ts';
+import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
+import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
+import { RESTORE_ROW, restoreTable } from './suspension.ts';
+
+export interface FinishParts extends EventParts {
+  readonly rows: Rows;
+  readonly clusters: Pick<ClusterImages, 'restore'>;
+  readonly volumeHost: VolumeClient;
+  readonly domainKeys: readonly number[];
+}
+
+/** Returns the id of the record that stands for backups made after the restored time. */
+export const unknownBackupsId = (restore: string): string => `unknown-${restore}`;
+
+/** Suspends all accounts, recreates the HSMs, and records the restore in the log of each account. */
+export async function finishRestore(pendingRestore: PendingRestore, parts: FinishParts): Promise<void> {
+  const { rows, clock } = parts;
+  const before = await rows.get(restoreTable, RESTORE_ROW);
+  // An earlier start may have been killed between the commit and the removal of the pending restore.
+  if (before?.value.id !== pendingRestore.id) {
+    const { id, time, newestPoint } = pendingRestore;
+    const started = clock.now();
+    const postdatedKeys: string[] = [];
+    for await (const key of scanAll(rows, accessKeyTable, ''))
+      if (key.value.created >= started) postdatedKeys.push(key.id);
+    const accounts = await Array.fromAsync(scanAll(rows, accountTable, ''));
+    const clusters = await parts.clusters.restore(pendingRestore.clusters);
+    const change = joinChanges(
+      restoreTable.upsert(RESTORE_ROW, before, {
+        id,
+        time,
+        newestPoint,
+        ...(pendingRestore.isRecovery && { isRecovery: true }),
+        started,
+        postdatedKeys,
+        promoted: 'no',
+      }),
+      // An account that an earlier rollback suspended keeps that suspension, so that `promote` does not resume it.
+      accounts.map((row) => accountTable.update(row, { suspendedBy: id, ...row.value })),
+      await backupRecords(pendingRestore, started, parts),
+      clusters.change,
+      await beginNewLog(rows),
+      await Array.fromAsync(withdrawAnnouncements(rows, time)),
+      await (isOfSingleServer(pendingRestore)
+        ? settleVolumes(rows, parts.volumeHost, started)
+        : settleHostedVolumes(rows, pendingRestore, started)),
+    );
+    const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
+    const own = encodeServerEvent(parts, 'RestoreCompleted', {
+      ...facts,
+      backup: pendingRestore.backup,
+      hsmClustersLost: clusters.lost,
+    });
+    const copies = accounts.map(({ value }) =>
+      encodeServerEvent(parts, 'AccountRestored', facts, [rootArn(value.id)], value.id),
+    );
+    await commitWithEvent(parts, { ...own, copies }, (event) => rows.commit({ ...change, event }));
+  }
+}
+
+/** Removes the pending restore, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
+export async function endRestore({ id }: PendingRestore, data: string, database?: Queryable): Promise<void> {
+  if (database !== undefined) await completeRestore(database, id);
+  // All accounts are suspended by now.
+  await rm(holdPath(data), { force: true });
+  await rm(pendingRestorePath(data));
+  await syncFolder(data);
+}
+
+/** An account may have objected to a new recipient after the restored time. */
+async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
+  for await (const row of scanAll(rows, recipientTable, '')) {
+    const { announced, ...kept } = recipientAt(row.value, time);
+    if (announced !== undefined) yield recipientTable.update(row, kept);
+  }
+}
+
+/** A backup cannot contain the record of its own completion, nor of later backups. */
+async function backupRecords(
+  pendingRestore: PendingRestore,
+  now: number,
+  { rows, domainKeys }: FinishParts,
+): Promise<readonly RowsChange[]> {
+  const known = await listBackups(rows);
+  const held = { domainKeys, clusters: pendingRestore.clusters };
+  const base = { created: pendingRestore.time, status: 'Complete' } as const;
+  const unknown = unknownBackupsId(pendingRestore.id);
+  const provider = isBucketUrl(pendingRestore.path) && { provider: pendingRestore.path };
+  return [
+    ...known
+      .filter(({ value }) => value.status === 'Running')
+      .map((row) =>
+        backupTable.update(row, withPoint({ ...row.value, status: 'Complete', completed: now }, held)),
+      ),
+    isInPlace(pendingRestore) || known.some(({ id }) => id === pendingRestore.backup)
+      ? {}
+      : backupTable.insert(
+          pendingRestore.backup,
+          withPoint(
+            {
+              ...base,
+              id: pendingRestore.backup,
+              kind: 'repository',
+              path: pendingRestore.path,
+              ...provider,
+            },
+            held,
+          ),
+        ),
+    backupTable.insert(
+      unknown,
+      withPoint({ ...base, id: unknown, kind: 'unknown', path: '', completed: now }, held),
+    ),
+  ];
+}

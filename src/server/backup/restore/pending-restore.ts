@@ -1,0 +1,80 @@
+/** The file that marks a restored data folder until its first start: docs/internals/formats/backup-repository.md. */
+
+import { pendingRestorePath } from '../../../base/files/data-files.ts';
+import { readFileIfExists } from '../../../base/files/durable-file.ts';
+import type { Row } from '../../platform/database/contract.ts';
+import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
+import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import { BackupError } from '../errors.ts';
+
+export interface PendingRestore {
+  readonly format: 2;
+  /** Unique for this restore. */
+  readonly id: string;
+  /** The id and the path of the repository or lone snapshot. */
+  readonly backup: string;
+  readonly path: string;
+  /** The time of the restored state, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The hash of the restored point; null after a rollback, when the server may have had later states. */
+  readonly newestPoint: string | null;
+  /** Set by `lockholm recover`, which also promotes the server. */
+  readonly isRecovery?: true;
+  /** See `Point.seal`. */
+  readonly seal?: number;
+  /** `filled` and `in-place` mean that the rows are in PostgreSQL. `kept` is a single server that keeps its own data. */
+  readonly store?: 'filled' | 'in-place' | 'kept';
+  /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
+  readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
+  /** The people who may request the promotion, if the server has custodians. They serve only as advice. */
+  readonly custodians?: readonly string[];
+  readonly clusters: readonly ClusterImage[];
+  /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
+  readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
+}
+
+/** Whether `lockholm recover` has marked the server's own data. Nothing was copied unchecked then, so it needs no proofs. */
+export const isInPlace = ({ store }: PendingRestore): boolean => store === 'in-place' || store === 'kept';
+
+export const isOfSingleServer = ({ store }: PendingRestore): boolean =>
+  store === undefined || store === 'kept';
+
+export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
+  ...row,
+  content: Buffer.from(row.content).toString('hex'),
+  mac: Buffer.from(row.mac).toString('hex'),
+});
+
+/** Returns undefined unless this is the first start after a restore. Rejects with BackupError `damaged`. */
+export async function readPendingRestore(data: string): Promise<PendingRestore | undefined> {
+  const path = pendingRestorePath(data);
+  const content = await readFileIfExists(path);
+  if (content === undefined) return undefined;
+  const pendingRestore = await Promise.try(() => JSON.parse(content) as PendingRestore).catch(
+    () => undefined,
+  );
+  if (pendingRestore?.format === 2 && (pendingRestore.proofs?.length > 0 || isInPlace(pendingRestore)))
+    return pendingRestore;
+  throw new BackupError(
+    'damaged',
+    `${path} is damaged or from another version: restore the backup again, into a new folder`,
+  );
+}
+
+/** Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`. */
+export async function verifyRestored(
+  { proofs, path }: PendingRestore,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const rows = proofs.map((row) => ({
+    ...row,
+    content: Buffer.from(row.content, 'hex'),
+    mac: Buffer.from(row.mac, 'hex'),
+  }));
+  if (rows.length > 0 && (await authenticator.verify(rows)).includes(false))
+    throw new BackupError(
+      'damaged',
+      `the backup ${path} that this folder was restored from was changed after it was made: do not use it, and find out ` +
+        'who can write to it. Restore another backup into a new folder',
+    );
+}

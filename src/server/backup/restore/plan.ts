@@ -1,0 +1,120 @@
+/** Chooses the point to restore, and the archives that lead to it. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { BackupError, collectDamage, ignoreDamage } from '../errors.ts';
+import type { Archive, ArchiveProof } from '../repository/archive.ts';
+import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
+import { readCopy } from '../repository/copies.ts';
+import type { ContentSummary, Point } from '../repository/point.ts';
+import { ABANDONED_MS, needsOtherSeal } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import {
+  copyName,
+  firstRetained,
+  listNumbered,
+  listPoints,
+  pointName,
+  rangesName,
+  readIdentity,
+  snapshotName,
+} from '../repository/repository.ts';
+
+const POLL_MS = 500;
+
+export interface RestorePlan {
+  readonly snapshot: Archive<Point>;
+  /** The names and hashes of the points after the snapshot, oldest first. */
+  readonly changes: readonly Pick<ArchiveProof, 'name' | 'hash'>[];
+  readonly target: Archive<Point>;
+  /** Damage that makes a later point unusable. */
+  readonly damage: readonly string[];
+}
+
+/** Finds the newest point up to the time `at` that an intact chain leads to. Rejects with BackupError if none does. */
+export async function planRestore(
+  repository: Repository,
+  at = Number.POSITIVE_INFINITY,
+): Promise<RestorePlan> {
+  await readIdentity(repository);
+  const first = await firstRetained(repository);
+  const snapshots = new Set(await listNumbered(repository, 'snapshots'));
+  const damage: string[] = [];
+  let chain: { target: Archive<Point>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
+  let later: Point | undefined;
+  for (const name of (await listPoints(repository, first)).toReversed()) {
+    const point = await openPoint(repository, name).catch(collectDamage(damage));
+    if (point === undefined) continue;
+    const { summary } = point;
+    const isNeeded = chain !== undefined || summary.time <= at;
+    if (isNeeded && later !== undefined && later.previous !== point.hash) {
+      damage.push(`${pointName(later.number - 1)} is missing or was replaced`);
+      chain = undefined;
+    }
+    later = summary;
+    if (chain === undefined && summary.time > at) continue;
+    if (isOutline(point)) throw needsOtherSeal(point, damage);
+    chain ??= { target: point, changes: [] };
+    // A damaged snapshot costs nothing if an earlier one leads to the same point.
+    const needsSnapshot = !summary.hasChanges || summary.number === first;
+    if (needsSnapshot || snapshots.has(snapshotName(summary))) {
+      const snapshot = await checkSnapshot(repository, summary).catch(
+        collectDamage(needsSnapshot ? damage : []),
+      );
+      if (snapshot) return { snapshot, changes: chain.changes.reverse(), target: chain.target, damage };
+    }
+    if (needsSnapshot || !(await checkArchive(repository, name).catch(collectDamage(damage))))
+      chain = undefined;
+    else chain.changes.push({ name, hash: point.hash });
+  }
+  const when = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
+  const oldest = later !== undefined && later.time > at ? `: it begins at ${isoTime(later.time)}` : '';
+  throw new BackupError(
+    'damaged',
+    [`the repository has no point${when} that can be restored${oldest}`, ...damage].join('; '),
+  );
+}
+
+async function checkSnapshot(repository: Repository, point: Point): Promise<Archive<Point>> {
+  const snapshot = await checkArchive<Point>(repository, snapshotName(point));
+  for (const path of snapshot.summary.segments) await readCopy(repository, copyName(path));
+  return snapshot;
+}
+
+/** Returns the time of the newest point before `target` that has all its content, if there is one. */
+export async function lastCompleteTime(repository: Repository, target: Point): Promise<number | undefined> {
+  const hasContent = async (name: string): Promise<boolean> => {
+    const { content } = (await openArchive<Point>(repository, name)).summary;
+    if (content === null) return true;
+    await checkArchive(repository, rangesName(content));
+    const index = await checkArchive<ContentSummary>(repository, content);
+    for await (const [head] of readRecords(repository, index))
+      if (head[0] === 'file') await readCopy(repository, copyName(head[1]));
+    return index.summary.lost === 0;
+  };
+  let time: number | undefined;
+  for (let number = target.number - 1; number > 0; number--) {
+    const point = (await openArchive<Point>(repository, pointName(number)).catch(ignoreDamage))?.summary;
+    if (point === undefined) break;
+    time ??= point.time;
+    if (await hasContent(snapshotName(point)).catch(ignoreDamage)) return time;
+    if (!point.hasChanges || !(await hasContent(pointName(number)).catch(ignoreDamage))) time = undefined;
+  }
+  return undefined;
+}
+
+/** Resolves when the content that was pending at `point` is written, or when the server no longer works on it. */
+export async function waitForContent(repository: Repository, point: Point): Promise<void> {
+  const summaryOf = async (name: string) =>
+    (await openArchive<Point>(repository, name).catch(ignoreDamage))?.summary;
+  let newest = point;
+  for (const name of point.pending)
+    while (newest.pending.includes(name)) {
+      const content = (await summaryOf(name))?.content;
+      if (content === null || (content && (await repository.size(content)) !== undefined)) break;
+      const next = await summaryOf(pointName(newest.number + 1));
+      if (next !== undefined) newest = next;
+      else if (Math.abs(Date.now() - newest.time) > ABANDONED_MS) return;
+      else await delay(POLL_MS);
+    }
+}

@@ -1,0 +1,360 @@
+/** Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal. */
+
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { EarlierFormError } from '../../../base/earlier-form.ts';
+import {
+  JOURNAL_FOLDER,
+  journalPath,
+  laterCallsPath,
+  nodePath,
+  pendingRestorePath,
+  storePath,
+} from '../../../base/files/data-files.ts';
+import { openDataFolder } from '../../../base/files/data-folder.ts';
+import { syncFolder } from '../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../base/files/missing-files.ts';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
+import type { SealedPoint } from '../../../keys/seal/state.ts';
+import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
+import { KEPT_FILE, readSegments } from '../../convert/segments/read-segments.ts';
+import { encodeRecords } from '../../convert/segments/records.ts';
+import { KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import type { Database } from '../../platform/database/postgres/database.ts';
+import { requireEmpty } from '../../platform/database/postgres/loader.ts';
+import { openReadOnly, openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
+import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
+import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
+import { isEarlierSchema } from '../../platform/database/sqlite/migrate.ts';
+import { Reads } from '../../platform/database/sqlite/reads.ts';
+import type { Table } from '../../platform/database/table.ts';
+import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
+import { decodeState, domainRow } from '../../seal/domain-keys/state-row.ts';
+import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import { generationOf } from '../../services/s3/index.ts';
+import { BackupError, damagedFile } from '../errors.ts';
+import type { Archive } from '../repository/archive.ts';
+import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
+import { folderRepository } from '../repository/folder.ts';
+import type { Point } from '../repository/point.ts';
+import { mayRepeatEvents, rowOfRecord, staleClusterText } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import { copyName, pointName } from '../repository/repository.ts';
+import { withProgress } from '../verify.ts';
+import { captureTable } from '../volumes/capture.ts';
+import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
+import type { WantedContent, WantedRef } from './content.ts';
+import { findWanted, restoreContent } from './content.ts';
+import { toLaterCall } from './later-calls.ts';
+import { lockPartialFolder, partialFolder } from './partial-folder.ts';
+import type { PendingRestore } from './pending-restore.ts';
+import { restoreProof } from './pending-restore.ts';
+import type { RestorePlan } from './plan.ts';
+import { lastCompleteTime, planRestore, waitForContent } from './plan.ts';
+import { readClaim, TargetBucket } from './target-bucket.ts';
+import { syncTree, TargetFiles } from './target-files.ts';
+import { findLoadedRestore, moveRows, requireNoLocalData } from './target-store.ts';
+import { TargetVolumes } from './target-volumes.ts';
+
+export interface RestoreOptions {
+  readonly backup: string;
+  /** Default: the folder `backup`. */
+  readonly repository?: Repository | undefined;
+  /** It must be empty or not exist. */
+  readonly data: string;
+  readonly tables: readonly Table<object>[];
+  /** Milliseconds since the epoch. Default: the newest point. */
+  readonly at?: number | undefined;
+  /** Rejects if damage hides the newest point, instead of restoring an earlier one. */
+  readonly needsNewest?: boolean;
+  /** An unused prefix that takes the content of objects, instead of the data folder. */
+  readonly objectBucket?: BucketSettings | undefined;
+  /** An empty database that takes the rows. The data folder is then that of the first node. */
+  readonly database?: Database | undefined;
+  /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
+  readonly volumeData?: string | undefined;
+  /** The data folder of a single server whose objects stay in their bucket. Its claim on the bucket is carried over. */
+  readonly keepsBucketOf?: string | undefined;
+  /** See `PendingRestore.isRecovery`. */
+  readonly isRecovery?: true;
+  /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
+  readonly waitsForContent?: true;
+  /** Called before the long work, with the time that will be restored and the losses known so far. */
+  readonly chosen?: (time: number, losses: readonly string[]) => void;
+  /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
+  readonly checkSeal?: (point: SealedPoint) => Promise<void>;
+  /** Called with the number of bytes read so far. */
+  readonly progress?: (bytes: number) => void;
+}
+
+export interface Restored {
+  readonly pendingRestore: PendingRestore;
+  readonly losses: readonly string[];
+  /** The losses that are not damage, because the server had not backed them up yet. */
+  readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
+  /** See `Point.isFinal`. It is false if the repository has a later point. */
+  readonly isFinal?: boolean;
+  readonly volumeTimes?: RestoredVolumes['volumeTimes'];
+  /** Whether the rows have volumes or snapshots whose content was left on their host. */
+  readonly keepsVolumeHost?: boolean;
+  /** If content is missing, the time of the last point that has all of its content. */
+  readonly lastComplete?: number | undefined;
+}
+
+const MAX_NAMED = 1000;
+const UNKNOWN_LOSSES =
+  'the list of what the interrupted restore lacked: lockholm admin storage check names such objects';
+
+/** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
+export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
+  const { data, backup, database } = options;
+  refuseEarlierBackup(backup);
+  const found = await stat(data).catch(ignoreMissing);
+  if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
+    throw new BackupError(
+      'target',
+      `${data} exists and is not empty: a backup is restored into a new folder. Nothing was changed`,
+    );
+  using _lock = lockPartialFolder(data);
+  const partial = partialFolder(data);
+  const loaded = database && (await findLoadedRestore(partial, database));
+  if (loaded) {
+    await renameDurably(partial, data);
+    return { pendingRestore: loaded, losses: [UNKNOWN_LOSSES] };
+  }
+  if (database) await requireEmpty(database, database.name);
+  using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
+  await bucket?.discardInterrupted(partial);
+  await rm(partial, { recursive: true, force: true });
+  await mkdir(partial, { mode: 0o700 });
+  let volumes: TargetVolumes | undefined;
+  try {
+    if (options.volumeData !== undefined) volumes = await TargetVolumes.open(options.volumeData, data);
+    await openDataFolder(partial);
+    const restored = await fill(options, partial, bucket, volumes);
+    await writeFile(pendingRestorePath(partial), `${canonicalJson(restored.pendingRestore)}\n`, {
+      mode: 0o600,
+    });
+    await syncTree(partial);
+    await volumes?.finish();
+    if (database) await moveRows(partial, database, restored.pendingRestore);
+    await renameDurably(partial, data);
+    return restored;
+  } catch (error) {
+    if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
+    throw error;
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
+}
+
+/** This replaces an empty folder, but fails for any other (rename(2)). */
+async function renameDurably(partial: string, data: string): Promise<void> {
+  await rename(partial, data);
+  await syncFolder(dirname(data));
+}
+
+const repositoryOf = ({ repository, backup }: RestoreOptions): Repository =>
+  repository ?? folderRepository(backup);
+
+async function fill(
+  options: RestoreOptions,
+  folder: string,
+  bucket: TargetBucket | undefined,
+  volumes: TargetVolumes | undefined,
+): Promise<Restored> {
+  using files = new TargetFiles(folder);
+  using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
+  const restored = await restorePoint(options, files, wanted, bucket, volumes);
+  const missing = new Set<string>();
+  let more = 0;
+  for (const [, { row }] of wanted.entries('')) {
+    if (missing.size < MAX_NAMED) missing.add(`the content of ${row} is missing`);
+    else more += 1;
+  }
+  if (more > 0)
+    missing.add(`${more} more files or ranges are missing: lockholm admin storage check names their objects`);
+  return { ...restored, losses: [...restored.losses, ...missing] };
+}
+
+async function restorePoint(
+  options: RestoreOptions,
+  files: TargetFiles,
+  wanted: WantedContent,
+  bucket?: TargetBucket,
+  host?: TargetVolumes,
+): Promise<Restored> {
+  const { backup: path, at, tables, database, keepsBucketOf } = options;
+  const repository = withProgress(repositoryOf(options), options.progress);
+  const plan = await planRestore(repository, at);
+  const point = plan.target.summary;
+  if (isEarlierSchema(point.schema)) throw new EarlierFormError(`the backup ${path}`);
+  if (options.needsNewest && plan.damage.length > 0)
+    throw new BackupError(
+      'damaged',
+      `${plan.damage[0]} in ${path}: use another copy of the backup, or go back with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
+    );
+  const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
+  options.chosen?.(point.time, losses);
+  using store = openStoreLoader(storePath(files.folder));
+  if (point.schema > store.schema)
+    throw new BackupError(
+      'newer',
+      `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
+    );
+  await applyPlan(repository, plan, files, store.put);
+  for (const row of keepsBucketOf === undefined ? [] : readClaim(keepsBucketOf)) store.put(row);
+  store.finish(point.position);
+  await refuseEarlierFolder(files.folder, `the backup ${path}`);
+  await options.checkSeal?.(readSealedPoint(files.folder, point));
+  await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
+  // `restoreVolumes` reads the manifests of captures.
+  await findWanted(
+    wanted,
+    files.folder,
+    tables.filter(({ name }) => name !== captureTable.name),
+  );
+  if (database)
+    await requireNoLocalData(point, wanted, files.folder, {
+      hasBucket: bucket !== undefined,
+      hasVolumeFolder: host !== undefined,
+    });
+  if (keepsBucketOf !== undefined)
+    for (const [key, ref] of wanted.entries('')) if (generationOf(ref)) wanted.take(key);
+  if (options.waitsForContent) await waitForContent(repository, point);
+  await bucket?.claim(files);
+  await restoreContent(repository, point.number, wanted, files, bucket);
+  const isLast = async () => (await repository.size(pointName(point.number + 1))) === undefined;
+  const volumes =
+    database && !host
+      ? undefined
+      : await restoreVolumes(repository, files.folder, (host ?? files).folder, isLast);
+  const clusters: ClusterImage[] = [];
+  // The HSMs on other machines outlast the server, and their images stay in the repository.
+  for (const image of point.clusters.filter(({ remote }) => remote === undefined)) {
+    const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
+    if (await files.copy(repository, file, image.copy)) clusters.push(image);
+    else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
+  }
+  const later =
+    at === undefined || point.isLone
+      ? []
+      : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
+  const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
+  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => restoreProof(proofRow(archive)));
+  return {
+    pendingRestore: {
+      format: 2,
+      id: randomUUID(),
+      backup: point.repository,
+      path,
+      time: point.time,
+      newestPoint: isNewest ? plan.target.hash : null,
+      ...(await findCustodians(files.folder)),
+      clusters,
+      proofs,
+      ...(options.isRecovery && { isRecovery: true }),
+      ...(database && { store: 'filled' }),
+      ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
+      ...(point.seal !== undefined && { seal: point.seal }),
+    },
+    losses: [...losses, ...(volumes?.losses ?? [])],
+    unsaved: { clusters: point.staleClusters.length, disks: volumes?.uncaptured ?? [] },
+    isFinal: isNewest && point.isFinal === true,
+    volumeTimes: volumes?.volumeTimes ?? {},
+    keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
+    lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
+  };
+}
+
+async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'custodians'>> {
+  using rows = openUnverifiedRows(storePath(folder));
+  const people = (await rows.get(rulesTable, RULES_ROW))?.value.rules.people;
+  return people ? { custodians: people.map(({ name }) => name) } : {};
+}
+
+function readSealedPoint(folder: string, { seal: generation = 1, time }: Point): SealedPoint {
+  using db = openReadOnly(storePath(folder), false);
+  const row = new Reads(db).get(domainRow.table, domainRow.id);
+  return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
+}
+
+/** Appends the events that had no index at the time of a point. They get the next indexes. */
+async function appendUnnumbered(
+  files: TargetFiles,
+  point: Point,
+  events: Map<string, EncodedEvent>,
+): Promise<void> {
+  if (events.size > 0 && mayRepeatEvents(point))
+    for await (const { id } of readSegments(journalPath(files.folder))) events.delete(id);
+  const { size, last } = point.journal;
+  const records = encodeRecords([...events.values()], size - last.first);
+  for (const kind of KINDS)
+    files.write(segmentPath(JOURNAL_FOLDER, last.first, kind), last[kind], records[kind]);
+}
+
+/** Throws unless a path from a point belongs to the journal. */
+function segmentFile(path: string): string {
+  if (/^journal\/\d{12}\.(?:log|bodies)$/.test(path)) return path;
+  throw new BackupError('damaged', `the backup names the invalid path ${path}`);
+}
+
+/** Writes the journal, and passes the rows to `put`. */
+async function applyPlan(
+  repository: Repository,
+  { snapshot, changes, target }: RestorePlan,
+  files: TargetFiles,
+  put: StoreLoader['put'],
+): Promise<void> {
+  const events = new Map<string, EncodedEvent>();
+  for (const path of snapshot.summary.segments)
+    if (!(await files.copy(repository, { path: segmentFile(path) }))) throw damagedFile(copyName(path));
+  for (const planned of [snapshot, ...changes]) {
+    const archive = await openArchive<Point>(repository, planned.name);
+    if (archive.hash !== planned.hash) throw damagedFile(planned.name);
+    for await (const [head, body] of readRecords(repository, archive)) {
+      if (head[0] === 'row') put(rowOfRecord(head, body));
+      else if (head[0] === 'range') files.write(segmentFile(head[1]), head[2], body);
+      else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
+        const [, id, size] = head;
+        events.set(id, { id, envelope: body.subarray(0, size), body: body.subarray(size) });
+      }
+    }
+  }
+  const { first } = target.summary.journal;
+  files.write(`${JOURNAL_FOLDER}/${KEPT_FILE}`, 0, Buffer.from(`${JSON.stringify({ first })}\n`));
+  await appendUnnumbered(files, target.summary, events);
+}
+
+/** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
+async function saveLaterCalls(
+  repository: Repository,
+  target: Archive<Point>,
+  data: string,
+): Promise<readonly Archive[]> {
+  const point = target.summary;
+  const restored = new Set<string>();
+  for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
+  const plan = await planRestore(repository).catch((error: unknown) => {
+    if (!(error instanceof BackupError && error.code === 'seal')) throw error;
+  });
+  if (!plan || plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
+  // The seal of the restored point cannot authenticate the points after a rotation.
+  if (plan.target.summary.seal !== point.seal) return [];
+  using files = new TargetFiles(join(data, 'later'));
+  await applyPlan(repository, plan, files, () => undefined);
+  async function* lines(): AsyncGenerator<string> {
+    for await (const event of readSegments(journalPath(files.folder), point.journal.size)) {
+      const call = restored.has(event.id) ? undefined : toLaterCall(event);
+      if (call !== undefined) yield `${JSON.stringify(call)}\n`;
+    }
+  }
+  await writeFile(laterCallsPath(data), lines(), { mode: 0o600 });
+  await rm(files.folder, { recursive: true });
+  return [plan.snapshot, plan.target];
+}

@@ -1,0 +1,107 @@
+/**
+ * The state of a restored server. A backup may predate revocations, so every account is suspended until the operator
+ * vouches for it. Until it is promoted, the server is a drill and touches nothing outside its folder.
+ */
+
+import type { Call, Caller } from '../../../base/aws/call.ts';
+import { accessDenied } from '../../../base/errors.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { type Account, accountTable } from '../../platform/auth/accounts.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import type { PendingRestore } from './pending-restore.ts';
+
+export interface RestoreRecord extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery'> {
+  /** The time of the first start, in milliseconds since the epoch. */
+  readonly started: number;
+  /** Restored access keys that look newer than `started`, because a clock was wrong. */
+  readonly postdatedKeys: readonly string[];
+  readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
+}
+
+export const restoreTable = settingTable.as<RestoreRecord>();
+export const RESTORE_ROW = 'restore';
+
+/** Like `Suspension.isDrill`, but reads the row now. */
+export const isRestoredCopy = async (rows: Rows): Promise<boolean> =>
+  (await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no';
+
+export class Suspension {
+  readonly #rows: Rows;
+  readonly #loads = new TaskQueue();
+  #restore: Stored<RestoreRecord> | undefined;
+  #accounts: ReadonlyMap<string, Stored<Account>> = new Map();
+  /** Before the first load every account counts as suspended. */
+  #isLoaded = false;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Reads the state. It MUST be called after each change. */
+  load(): Promise<void> {
+    return this.#loads.run(async () => {
+      const restore = await this.#rows.get(restoreTable, RESTORE_ROW);
+      const all = await Array.fromAsync(scanAll(this.#rows, accountTable, ''));
+      this.#accounts = new Map(
+        all.filter(({ value }) => value.suspendedBy !== undefined).map((row) => [row.id, row]),
+      );
+      this.#restore = restore;
+      this.#isLoaded = true;
+    });
+  }
+
+  /** The last restore, if there was one. */
+  get restore(): Stored<RestoreRecord> | undefined {
+    return this.#restore;
+  }
+
+  /** The suspended accounts, as of the last load. */
+  get accounts(): readonly Stored<Account>[] {
+    return [...this.#accounts.values()];
+  }
+
+  readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';
+
+  readonly isAnySuspended = (): boolean => !this.#isLoaded || this.#accounts.size > 0;
+
+  readonly isSuspended = (account: string): boolean => !this.#isLoaded || this.#accounts.has(account);
+
+  /** Rejects if the call acts in a suspended account, unless a new access key of that account signed it. */
+  readonly check = (
+    call: Pick<Call, 'caller' | 'account'>,
+    owner: string = call.account,
+  ): Promise<void> | undefined => {
+    if (!this.isAnySuspended()) return undefined;
+    const { caller } = call;
+    if (caller.type === 'Operator' || caller.type === 'AWSService') return undefined;
+    if (this.isSuspended(owner)) return this.#requireNewKey(caller, owner);
+    return this.isSuspended(call.account) ? this.#requireNewKey(caller, call.account) : undefined;
+  };
+
+  /** Returns an authorizer that also protects the resources of suspended accounts. */
+  guard(policies: Authorizer): Authorizer {
+    return {
+      authorize: (call, target) =>
+        this.check(call, target.account)?.then(() => policies.authorize(call, target)) ??
+        policies.authorize(call, target),
+    };
+  }
+
+  /** Other accounts can create access keys at will, and what they were granted may have been revoked. */
+  async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
+    const restore = this.#restore?.value;
+    const key =
+      account !== suspended || accessKeyId === undefined || session !== undefined
+        ? undefined
+        : await this.#rows.get(accessKeyTable, accessKeyId);
+    if (key && restore && key.value.created >= restore.started && !restore.postdatedKeys.includes(key.id))
+      return;
+    throw accessDenied(
+      'The account is suspended because the server was restored from a backup. Ask its operator to resume the account.',
+    );
+  }
+}

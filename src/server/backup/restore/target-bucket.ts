@@ -1,0 +1,118 @@
+/** Restores the content of objects into an unused prefix of a bucket. */
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { storePath } from '../../../base/files/data-files.ts';
+import { ignoreMissing } from '../../../base/files/missing-files.ts';
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import type { Row } from '../../platform/database/contract.ts';
+import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
+import {
+  ContentBucket,
+  checkUnused,
+  claimTable,
+  encodeMarker,
+  MARKER_KEY,
+  newMarker,
+  notEmpty,
+  RESTORED_MARKER,
+} from '../../services/s3/index.ts';
+import { ignoreDamage } from '../errors.ts';
+import { readCopy } from '../repository/copies.ts';
+import type { Repository } from '../repository/repository.ts';
+import type { TargetFiles } from './target-files.ts';
+
+const UPLOADS_AT_ONCE = 8;
+const MAX_MARKER_BYTES = 4096;
+
+export class TargetBucket implements Disposable {
+  readonly #bucket: ContentBucket;
+  readonly #uploads = new Set<Promise<void>>();
+  #failure: { readonly error: unknown } | undefined;
+  #isClaimed = false;
+
+  constructor(settings: BucketSettings, folder: string) {
+    this.#bucket = new ContentBucket(settings, folder);
+  }
+
+  /** Marks the prefix as the restored server's. Rejects with BucketError unless it is unused. */
+  async claim(files: TargetFiles): Promise<void> {
+    const { client } = this.#bucket;
+    const marker = encodeMarker(newMarker());
+    await checkUnused(client);
+    files.write(RESTORED_MARKER, 0, marker);
+    if (!(await client.put(MARKER_KEY, marker, { ifAbsent: true }))) throw notEmpty(client);
+    this.#isClaimed = true;
+  }
+
+  /** Empties the prefix if a restore into `folder` has claimed it and was killed. No server has used such a prefix. */
+  async discardInterrupted(folder: string): Promise<void> {
+    const claimed = await readFile(join(folder, RESTORED_MARKER)).catch(ignoreMissing);
+    if (claimed === undefined) return;
+    const marker = await this.#bucket.client.get(MARKER_KEY, MAX_MARKER_BYTES);
+    if (marker !== undefined && claimed.equals(marker)) await this.#empty();
+  }
+
+  /** The marker goes last. */
+  async #empty(): Promise<void> {
+    const { client } = this.#bucket;
+    for await (const { key } of client.list('content/')) await client.remove(key);
+    await client.remove(MARKER_KEY);
+  }
+
+  /** Starts to store small content. `flush` reports failures. */
+  write(generation: string, bytes: Buffer): Promise<void> {
+    const sink = this.#bucket.sinkFor(generation);
+    return this.#start(sink.write(bytes).then(() => sink.finish()));
+  }
+
+  /** Starts to store the copy `name`, and calls `stored` unless that is missing or damaged. */
+  copy(generation: string, repository: Repository, name: string, stored: () => void): Promise<void> {
+    const sink = this.#bucket.sinkFor(generation);
+    const copying = readCopy(repository, name, (chunk) => sink.write(chunk)).then(
+      () => sink.finish().then(stored),
+      (error: unknown) => sink.abort().then(() => ignoreDamage(error)),
+    );
+    return this.#start(copying);
+  }
+
+  /** Resolves when everything is stored. */
+  async flush(): Promise<void> {
+    await Promise.all(this.#uploads);
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Removes what a failed restore has written, as far as the store allows. */
+  async discard(): Promise<void> {
+    await Promise.all(this.#uploads);
+    if (!this.#isClaimed) return;
+    try {
+      await this.#empty();
+    } catch {
+      // The next restore reports that the prefix is not empty.
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#bucket.close();
+  }
+
+  /** Resolves when there is capacity for another upload. */
+  async #start(upload: Promise<void>): Promise<void> {
+    const tracked = upload
+      .catch((error: unknown) => {
+        this.#failure ??= { error };
+      })
+      .finally(() => this.#uploads.delete(tracked));
+    this.#uploads.add(tracked);
+    if (this.#uploads.size >= UPLOADS_AT_ONCE) await Promise.race(this.#uploads);
+    if (this.#failure !== undefined) await this.flush();
+  }
+}
+
+/** Returns the rows by which a single server owns its prefix. No backup has them. The server verifies their MACs. */
+export function readClaim(data: string): readonly Row[] {
+  using database = openReadOnly(storePath(data), true);
+  const select = database.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');
+  return select.all(claimTable.name) as unknown as readonly Row[];
+}

@@ -1,0 +1,91 @@
+/**
+ * Restores into PostgreSQL. The command loads the rows. The journal needs the seal, and must not be taken on trust from
+ * the database, so it waits in a folder with the pending restore until the first node starts there.
+ */
+
+import { rm } from 'node:fs/promises';
+import { storePath, TILES_FOLDER } from '../../../base/files/data-files.ts';
+import { moveBundles } from '../../log/tree/bundle-store.ts';
+import type { Database } from '../../platform/database/postgres/database.ts';
+import { lastRestore, loadRows } from '../../platform/database/postgres/loader.ts';
+import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
+import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
+import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
+import { generationOf } from '../../services/s3/index.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
+import type { Point } from '../repository/point.ts';
+import type { WantedContent } from './content.ts';
+import { isOfSingleServer, type PendingRestore, readPendingRestore } from './pending-restore.ts';
+
+/** Rejects with BackupError if the backup has anything that only a data folder can hold. */
+export async function requireNoLocalData(
+  { clusters, staleClusters }: Point,
+  wanted: WantedContent,
+  folder: string,
+  { hasBucket, hasVolumeFolder }: Readonly<Record<'hasBucket' | 'hasVolumeFolder', boolean>>,
+): Promise<void> {
+  const refuse = (what: string, advice: string) =>
+    new BackupError('target', `the backup has ${what}, and nodes keep nothing on disk. ${advice}`);
+  const remove = (what: string) =>
+    `Restore it into a folder, or delete ${what} on the server first (docs/operate/several-nodes.md)`;
+  const [cluster] = [...clusters.filter(({ remote }) => remote === undefined), ...staleClusters];
+  if (cluster)
+    throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
+  using rows = openUnverifiedRows(storePath(folder));
+  const [disk] = await listDisks(rows);
+  if (disk && !hasVolumeFolder && !(await hasVolumeHost(rows)))
+    throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
+  for (const [, ref] of wanted.entries('')) {
+    if (ref.path.startsWith(`${TILES_FOLDER}/`)) continue;
+    if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
+    if (!hasBucket)
+      throw refuse(
+        'objects',
+        'Name a bucket for them with --objects, --objects-endpoint and --objects-credentials. A restore does not take these from the settings',
+      );
+  }
+}
+
+/** Moves the rows and tiles of a restored folder into an empty database. */
+export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
+  await using closing = new AsyncDisposableStack();
+  closing.defer(() => removeRows(folder));
+  const store = closing.adopt(await openSqliteStore(storePath(folder)), (open) => open.close());
+  await moveBundles(folder, database);
+  await loadRows(
+    database,
+    closing.adopt(await store.cut(), (cut) => cut.close()),
+    id,
+  );
+}
+
+async function removeRows(folder: string): Promise<void> {
+  for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
+}
+
+/** If a restore was killed after `moveRows` had committed, completes its folder and returns it. */
+export async function findLoadedRestore(
+  folder: string,
+  database: Database,
+): Promise<PendingRestore | undefined> {
+  const pendingRestore = await readPendingRestore(folder).catch(ignoreDamage);
+  if (pendingRestore === undefined || (await lastRestore(database))?.id !== pendingRestore.id)
+    return undefined;
+  await removeRows(folder);
+  return pendingRestore;
+}
+
+/**
+ * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the data folder
+ * belongs to the restore of another store.
+ */
+export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
+  const [pendingRestore, last] = [await readPendingRestore(data), database && (await lastRestore(database))];
+  if (pendingRestore === undefined) return last?.isComplete === false;
+  if (database === undefined ? isOfSingleServer(pendingRestore) : last?.id === pendingRestore.id)
+    return false;
+  throw new BackupError(
+    'target',
+    `${data} completes the restore of another database: start it with the --store that it was restored with`,
+  );
+}

@@ -1,0 +1,283 @@
+/** Connects backups with the store, the journal and the services. */
+
+import { relative, sep } from 'node:path';
+import { freeSpace } from '../../base/files/disk-space.ts';
+import { shareDisk } from '../../base/files/disks.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import type { VolumeClient } from '../../keys/volume-host/client.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
+import type { Leader } from '../platform/database/leader.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
+import type { Tables } from '../platform/database/table.ts';
+import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
+import type { ServiceHost } from '../platform/service/host.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
+import type { Domain } from '../seal/domain-keys/domain.ts';
+import type { ClusterImages } from '../services/cloudhsm/index.ts';
+import type { Attachments } from '../services/ec2/index.ts';
+import { keyTable } from '../services/kms/index.ts';
+import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
+import { backupBucket } from '../settings/backup.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
+import { imageRepository } from './image-repository.ts';
+import type { NodeCommits } from './nodes/node-commits.ts';
+import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
+import { SharedBackup } from './nodes/shared-backup.ts';
+import { listBackups } from './record.ts';
+import { isHeld, refuseHeld, storeHold } from './recover/stored-hold.ts';
+import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
+import type { Suspension } from './restore/suspension.ts';
+import { CleanStop } from './stop/clean-stop.ts';
+import type { HandOver } from './stop/hand-over.ts';
+import { runHandOvers } from './stop/run-hand-overs.ts';
+import { Captures } from './volumes/captures.ts';
+import { fillReplacementHosts } from './volumes/replacement-host.ts';
+import type { Backup } from './write/backup.ts';
+import { CommitTracker } from './write/commit-tracker.ts';
+import { ContinuousBackup } from './write/continuous.ts';
+import { JournalSegments } from './write/journal-segments.ts';
+import { LoneSnapshots } from './write/lone-snapshots.ts';
+import { readOwnHead } from './write/session.ts';
+import type { BackupSource } from './write/source.ts';
+
+const MIN_FREE_BYTES = 2 * 1024 ** 3;
+/** This allows for the difference between the clocks of two nodes. */
+const RECENT_MS = 150_000;
+
+interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
+  readonly seal: CallSeal;
+  readonly tables: Tables;
+  readonly rows: FrontRows;
+  readonly domain: Domain;
+  readonly postgres: PostgresStore | undefined;
+  readonly commits: CommitTracker | NodeCommits;
+  readonly node: string;
+  readonly leader: Leader;
+  readonly audit: Pick<Audit, 'journal' | 'lastTimeFound'>;
+  readonly journalStore: JournalStore;
+  readonly authenticator: LogAuthenticator;
+  readonly events: EventParts;
+  readonly retention: { backupNeeds(): number };
+  readonly tree: Pick<BackupSource, 'tiles'>;
+  readonly host: ServiceHost;
+  readonly clusters: ClusterImages;
+  readonly volumeHost: VolumeClient;
+  readonly guard: ClockGuard;
+  readonly suspension: Suspension;
+  readonly handOver: HandOver;
+  readonly attachments: Attachments;
+  readonly hsmHost: Pick<HsmHosts, 'local'>;
+}
+
+/** Returns what opens the repository, if that is in a bucket. */
+export async function repositoryBucket(
+  settings: Settings,
+  seal: CallSeal,
+): Promise<RepositoryPlace['bucket']> {
+  const place = backupBucket(settings);
+  if (place === undefined) return undefined;
+  return {
+    settings: place,
+    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
+  };
+}
+
+/** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
+export async function bindBackup(front: BackupStart) {
+  const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
+  const { store, postgres, commits, node, leader, audit, journalStore, events, retention } = front;
+  const { host, clusters, volumeHost, guard, suspension, handOver, attachments } = front;
+  const { data, backup: path } = settings;
+  const bucket = await repositoryBucket(settings, seal);
+  if (path !== null && !bucket && relative(data, path).split(sep)[0] !== '..')
+    throw new BackupError(
+      'target',
+      `the repository ${path} is in the data folder: choose a place on another disk`,
+    );
+  const stopping = new AbortController();
+  const objects = contentBucketOf(live.current);
+  const { journal } = audit;
+  const tracker = commits instanceof CommitTracker ? commits : undefined;
+  const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
+  const source: BackupSource = {
+    data,
+    node: journal.name,
+    writer: node,
+    clock,
+    store,
+    rows,
+    journal,
+    cut: () => segments.cut(),
+    authenticator,
+    domain,
+    clusters: {
+      take: (known, renew, save) =>
+        clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
+      takeRemote: (known, save) => clusters.takeRemote(known, save),
+    },
+    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    tiles: front.tree.tiles,
+    bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
+    isNode: postgres !== undefined,
+    isContinuous: path !== null,
+    ...tables,
+    lockholm: lockholmVersion(),
+    passwordChanges: () => tracker?.passwordChanges ?? 0,
+    timeline: () => suspension.restore?.value.id ?? '',
+    async listedFiles(table, row) {
+      const owner = host.running.find(({ definition }) => definition.tables.includes(table));
+      if (owner === undefined || owner.definition.content === 'none')
+        throw new TypeError(`table ${table.name} has no lists`);
+      return owner.definition.content.listedFiles(table, row, owner.started);
+    },
+  };
+  const isDiskNearlyFull = (): boolean => {
+    if (postgres !== undefined) return false;
+    const { bytes, total } = freeSpace(data);
+    return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
+  };
+  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && node), (open) => open.stop());
+  let isStarted = false;
+  let refusal: BackupError | undefined;
+  const parts = {
+    source,
+    bucket,
+    guard,
+    log,
+    isDiskNearlyFull,
+    days: () => live.current.backupDays,
+    captureEveryMs: () => live.current.backupVolumeInterval * 1000,
+    isClosed: () => handOver.isClosed,
+    continues() {
+      const restore = suspension.restore?.value;
+      return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
+    },
+    behind(error: BackupError) {
+      refusal = error;
+      const hasCustodians = domain.inForce.rulesSerial > 0;
+      const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
+      if (!source.isNode && isLasting) hold(error);
+      // The supervisor restarts the front, which is then held, or refuses to start.
+      if (isStarted) process.exit(1);
+    },
+  };
+  async function track(repository: string): Promise<Backup> {
+    if (commits instanceof CommitTracker) {
+      const own = new ContinuousBackup({ ...parts, path: repository, beforeCut: commits.beforeCut });
+      commits.backup = own;
+      return own;
+    }
+    const shared = new SharedBackup({ ...parts, path: repository, rows, leader, commits });
+    await commits.track({ rows, authenticator, save: () => shared.save(), probe: () => shared.probe() });
+    return shared;
+  }
+  const continuous = path === null ? undefined : await track(path);
+  const isOnDataDisk = () => path !== null && !bucket && !source.isNode && shareDisk(path, data);
+  if (continuous)
+    clusters.useRepository(
+      imageRepository(continuous, isOnDataDisk, () => live.current.backupOutage === 'refuse'),
+    );
+  retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
+  closing.defer(() => continuous?.stop());
+  closing.defer(() => stopping.abort(new Error('the server stopped')));
+  const draining = {
+    live,
+    log,
+    handOver,
+    attachments,
+    localHsms: front.hsmHost.local,
+    writer: () => continuous?.writer,
+  };
+  const cleanStop = new CleanStop({ ...draining, isNode: source.isNode });
+  closing.defer(() => cleanStop.finish());
+  // Another node may have a repository, and this server may have had one.
+  if (continuous || source.isNode || handOver.isPaused)
+    closing.defer(runHandOvers({ ...draining, clock, rows, node, leader, guard }));
+
+  if (postgres === undefined) await lone.recover();
+  else closing.defer(leader.whileLeading(recoverOthers));
+
+  async function mayRemove(): Promise<boolean> {
+    await lone.copied(isDiskNearlyFull);
+    // Another node may be writing a lone snapshot.
+    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
+    return (await continuous?.mayRemove()) ?? true;
+  }
+
+  function hold(reason: BackupError): void {
+    // A server that is replaced while it runs was up to date until now.
+    const wasCurrent = isStarted && reason instanceof ReplacedError;
+    try {
+      storeHold(data, wasCurrent ? clock.now() : audit.lastTimeFound);
+    } catch (error) {
+      log.error('the hold could not be stored', { error });
+    }
+  }
+
+  /** Rejects like `readOwnHead`, and writes nothing. */
+  function compare(repository: string): Promise<unknown> {
+    const own = { ...parts, path: repository };
+    const child = closing.adopt(repositoryProcess(own), (open) => open.kill());
+    return readOwnHead(accessThrough(child, stopping.signal), own);
+  }
+
+  /** Whether the leader writes a repository that this node's calls do not wait for. */
+  async function differsFromLeader(): Promise<boolean> {
+    const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+    return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
+  }
+
+  function recoverOthers(): () => void {
+    const recover = () =>
+      lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
+    return repeat(60_000, recover);
+  }
+
+  return {
+    settings,
+    clock,
+    rows,
+    path,
+    continuous,
+    lone,
+    volumeHost,
+    /** The leader's work, which MUST NOT begin before the server is promoted. */
+    fillReplacementHosts: fillReplacementHosts({
+      rows,
+      log,
+      events,
+      volumeHost,
+      place: path === null ? undefined : { path, bucket },
+    }),
+    loneBounds: () => live.current,
+    suspension,
+    live,
+    handOver,
+    cleanStop,
+    /** Rejects with BackupError if the server is behind its repository. */
+    async start(): Promise<void> {
+      if (!source.isNode && isHeld(data)) await refuseHeld(path === null ? undefined : compare(path));
+      await continuous?.start();
+      isStarted = true;
+      // A wrong `--backup` on one node must not hold those that serve with the right one.
+      if (isUnprovenSuccessor(refusal) && (await differsFromLeader()))
+        throw new BackupError('behind', refusal.message);
+      if (refusal !== undefined) throw refusal;
+      if (path === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
+        log.warn('this server holds keys and has no backup repository', {
+          advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
+        });
+    },
+    mayRemove,
+    isCompared: async () => (await continuous?.isCompared()) ?? true,
+    differsFromLeader,
+  };
+}

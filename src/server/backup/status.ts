@@ -1,0 +1,75 @@
+/** The state of the backup, for `lockholm status`. */
+
+import type { ValueOf } from '../../base/aws/operator-shapes.ts';
+import { count, flag, isoTime, listOf, structure, text } from '../../base/aws/operator-shapes.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import { staleClusterText } from './repository/point.ts';
+import type { Suspension } from './restore/suspension.ts';
+import type { HandOver } from './stop/hand-over.ts';
+import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
+import type { Backup } from './write/backup.ts';
+import type { LoneSnapshots, TargetBounds } from './write/lone-snapshots.ts';
+
+/** What the operator's operations on backups use. */
+export interface BackupParts {
+  readonly rows: Rows;
+  /** The path of the repository in the settings, and its writer. */
+  readonly path: string | null;
+  readonly continuous: Backup | undefined;
+  readonly lone: LoneSnapshots;
+  readonly handOver: HandOver;
+  readonly loneBounds: () => TargetBounds;
+  readonly suspension: Suspension;
+  /** Starts what a drill must not do. */
+  readonly goLive: () => Promise<void>;
+}
+
+export const backupStatusShape = structure(
+  {
+    Repository: text,
+    /** Why the repository is not up to date. */
+    Problem: text,
+    NewestPoint: text,
+    /** A restore would give each volume all its writes up to this time. */
+    VolumesAsOf: text,
+    /** The number of points whose content is still being copied. */
+    IncompletePoints: count,
+    NotBackedUp: listOf(text),
+    /** Whether the server was restored and has not been promoted. */
+    Drill: flag,
+    SuspendedAccounts: listOf(text),
+  },
+  ['Repository', 'Problem', 'NewestPoint', 'VolumesAsOf'],
+);
+
+export type BackupStatus = ValueOf<typeof backupStatusShape>;
+
+export async function backupStatus({
+  rows,
+  path,
+  continuous,
+  suspension,
+}: BackupParts): Promise<BackupStatus> {
+  // The status must also be available while rows cannot be read.
+  const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
+  const { newest: point, problem, incomplete = 0, volumes } = continuous?.state ?? {};
+  const ids = new Set(disks.map(({ id }) => id));
+  // Only the writer knows that a volume has not changed since its capture.
+  const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
+  const since = point === undefined ? 'everything' : `changes since ${isoTime(point.time)}`;
+  return {
+    ...(path !== null && { Repository: path }),
+    ...(problem !== undefined && { Problem: problem }),
+    ...(point && { NewestPoint: isoTime(point.time) }),
+    ...(Number.isFinite(oldest) && { VolumesAsOf: isoTime(oldest) }),
+    IncompletePoints: incomplete,
+    NotBackedUp: [
+      ...(problem === undefined ? [] : [since]),
+      ...(point?.staleClusters ?? []).map(staleClusterText),
+      ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
+      'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',
+    ],
+    Drill: suspension.isDrill(),
+    SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+  };
+}

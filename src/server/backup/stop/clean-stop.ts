@@ -1,0 +1,90 @@
+/**
+ * Completes the backup when the server stops, and reports whether that succeeded.
+ *
+ * Clients of a single server have nowhere else to go, so it copies what it can while it still serves them. Only the rest
+ * is copied after the listeners, volumes and local HSMs have closed. Of several nodes, the leader copies what is pending, but the
+ * others and the volume host continue to serve. Only a hand-over covers those.
+ */
+
+import { messageOf } from '../../../base/errors.ts';
+import { repeat } from '../../../base/scheduling/repeat.ts';
+import type { HostClient } from '../../../keys/hsm-host/client.ts';
+import type { Attachments } from '../../services/ec2/index.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import { staleClusterText } from '../repository/point.ts';
+import type { BackupWriter } from '../write/backup.ts';
+import { unlessAborted } from '../write/drain.ts';
+import type { HandOver } from './hand-over.ts';
+
+export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
+  readonly handOver: HandOver;
+  readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
+  /** The host of the HSMs on this machine. No backup has those on other machines. */
+  readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
+  /** See `Backup.writer`. */
+  readonly writer: () => BackupWriter | undefined;
+}
+
+const PROGRESS_MS = 2000;
+
+export class CleanStop {
+  /** Why the backup is incomplete. It is known after `finish`. */
+  problem: string | undefined;
+  readonly #parts: DrainingParts & { readonly isNode: boolean };
+  /** Undefined unless the server stops. A front also closes after a failed start, or for a rotation of the seal. */
+  #leftMs: number | undefined;
+
+  constructor(parts: DrainingParts & { readonly isNode: boolean }) {
+    this.#parts = parts;
+  }
+
+  /** Call it before the listeners close. It uses at most half of the time, and never rejects. */
+  async begin(): Promise<void> {
+    const { live, isNode } = this.#parts;
+    const [began, limitMs] = [performance.now(), live.current.backupStopTimeout * 1000];
+    // `finish` tries again, and reports the failure.
+    if (!isNode)
+      await this.#withWriter((writer) => writer.catchUp(AbortSignal.timeout(limitMs / 2))).catch(
+        () => undefined,
+      );
+    this.#leftMs = Math.max(0, Math.round(limitMs - (performance.now() - began)));
+  }
+
+  /** Call it when no call or job can run any more, and the backup still does. It never rejects. */
+  async finish(): Promise<void> {
+    const { isNode, log } = this.#parts;
+    if (this.#leftMs === undefined) return;
+    const signal = AbortSignal.timeout(this.#leftMs);
+    await this.#withWriter(async (writer) => {
+      if (!isNode)
+        await unlessAborted(
+          this.#disconnectClients(),
+          signal,
+          () => 'a host of volumes or HSMs does not respond',
+        );
+      const { point, lost } = await writer.drain(signal);
+      this.problem = lost;
+      // Only its tenant can unlock a cluster, so this must not make every stop fail. A restore names it too.
+      for (const cluster of point.staleClusters)
+        log.warn('the backup is incomplete', { loss: staleClusterText(cluster) });
+    }).catch((error: unknown) => {
+      this.problem = messageOf(error);
+    });
+  }
+
+  async #disconnectClients(): Promise<void> {
+    const { attachments, localHsms } = this.#parts;
+    await Promise.all([
+      attachments.pause().then(() => attachments.disconnect()),
+      localHsms?.pauseClients(true),
+    ]);
+  }
+
+  async #withWriter(work: (writer: BackupWriter) => Promise<void>): Promise<void> {
+    const { handOver, log } = this.#parts;
+    const writer = this.#parts.writer();
+    if (writer === undefined || handOver.isClosed) return;
+    const report = () => log.info('the stop waits for the backup', { progress: writer.progress });
+    await work(writer).finally(repeat(PROGRESS_MS, report));
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * A hand-over ends the service of all nodes at a point that lacks nothing, so that another server can continue from it.
+ * The state is one row, which no backup has. So it outlasts restarts with any settings, but does not reach the successor.
+ *
+ * - `draining`: each node refuses calls, also those that have already run, and then adds its name to the row. When all
+ *   have, the leader disconnects the clients of volumes and local HSMs, and completes the backup.
+ * - `failed`: draining has failed or was cancelled, and the server serves again. No last point was written.
+ * - `closing`: the leader writes the last point.
+ * - `done`: the repository is no longer written.
+ * - `resuming`: the leader writes another point, and then deletes the row. After that point, a copy that was restored from
+ *   the last one cannot be promoted. If one was promoted before, the point fails, and this server stops.
+ *
+ * This file has the state that calls depend on. run-hand-overs.ts does the work.
+ */
+
+import { ServiceError } from '../../../base/errors.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import type { PipelineCall } from '../../platform/api/call.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { FrontRows, Stored } from '../../platform/database/rows-contract.ts';
+import { HAND_OVER_ROW, type HandOverRecord, handOverTable } from '../nodes/records.ts';
+
+/** The events of these calls reach no backup, so they must neither change nor reveal anything of a tenant. */
+const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 'CancelHandOver'];
+
+export class HandOver {
+  readonly #rows: FrontRows;
+  readonly #listeners = new Set<() => void>();
+  #record: HandOverRecord | undefined;
+
+  private constructor(rows: FrontRows) {
+    this.#rows = rows;
+  }
+
+  static async open(rows: FrontRows): Promise<HandOver> {
+    const handOver = new HandOver(rows);
+    rows.watch(handOverTable, (changes) =>
+      changes === 'unknown' || changes.some(({ id }) => id === HAND_OVER_ROW) ? handOver.load() : undefined,
+    );
+    await handOver.load();
+    return handOver;
+  }
+
+  /** The row as of the last load. */
+  get record(): HandOverRecord | undefined {
+    return this.#record;
+  }
+
+  /** Whether calls are refused. */
+  get isPaused(): boolean {
+    return this.#record !== undefined && this.#record.stage !== 'failed';
+  }
+
+  /** See `ContinuousParts.isClosed`. */
+  get isClosed(): boolean {
+    return this.#record?.stage === 'closing' || this.#record?.stage === 'done';
+  }
+
+  /** Throws a server error, which SDKs retry, if the call must not run or be answered. */
+  check({ caller, operation, bound }: PipelineCall): undefined {
+    if (!this.isPaused || (caller.type === 'Operator' && ALLOWED_WHILE_PAUSED.includes(operation))) return;
+    const advice =
+      caller.type === 'Operator'
+        ? 'To use it again: lockholm backup hand-over --cancel'
+        : 'Retry the request, or ask its operator for the new endpoint.';
+    throw new ServiceError(
+      bound.faults.unavailable,
+      `This server is handed over to another. ${advice}`,
+      'server',
+    );
+  }
+
+  /** A single server has no change feed, so each commit of the row MUST be followed by this. */
+  readonly load = coalesceRuns(async () => {
+    this.#record = (await this.read())?.value;
+    for (const listener of this.#listeners) listener();
+  });
+
+  /** Calls `listener` after each load, before any call sees the new state. Returns a function that removes it. */
+  onLoad(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  async read(): Promise<Stored<HandOverRecord> | undefined> {
+    return (await this.#rows.getTogether([[handOverTable, HAND_OVER_ROW]]))[0];
+  }
+
+  /** Changes or deletes the row, unless it has left the hand-over and the stage of `seen`. */
+  async update(
+    seen: HandOverRecord,
+    change: (current: HandOverRecord) => Partial<HandOverRecord> | 'delete',
+  ): Promise<void> {
+    await retryConflicts(async () => {
+      const stored = await this.read();
+      if (stored?.value.deadline !== seen.deadline || stored.value.stage !== seen.stage) return;
+      const changed = change(stored.value);
+      await this.#rows.commit(
+        changed === 'delete'
+          ? handOverTable.delete(stored)
+          : handOverTable.update(stored, { ...stored.value, ...changed }),
+      );
+    });
+    await this.load();
+  }
+}

@@ -1,0 +1,94 @@
+/** Checks a repository in a bucket: the hashes of its ciphertext without the seal, and everything with it. */
+
+import { printable } from '../../base/text/printable.ts';
+import type { BucketClient } from '../platform/bucket/client.ts';
+import { BucketError } from '../platform/bucket/errors.ts';
+import { BackupError, ignoreDamage, missingFile } from './errors.ts';
+import { openOutline } from './repository/archive.ts';
+import { bucketRepository, generationOfCopy, listKeys } from './repository/bucket.ts';
+import { matchesHash, type RepositoryCipher } from './repository/cipher.ts';
+import { needsOtherSeal } from './repository/point.ts';
+import {
+  firstRetained,
+  IDENTITY_FILE,
+  listPoints,
+  pointName,
+  pointNumberOf,
+} from './repository/repository.ts';
+import { type Verified, verifyRepository, withProgress } from './verify.ts';
+
+type Progress = (bytes: number) => void;
+
+const NUMBERED = /^(?:points|snapshots|content|ranges|clusters|start|end)\/\d{12}/;
+const MAX_NAMED = 1000;
+
+/** Without the seal, the times are unknown, and so is which objects a point needs. */
+export async function verifyCiphertext(client: BucketClient, progress?: Progress) {
+  if ((await client.get(IDENTITY_FILE, 1024)) === undefined)
+    throw new BackupError(
+      'unavailable',
+      `${client.url} is not a backup repository: it has no ${IDENTITY_FILE}`,
+    );
+  const keys = { list: (folder: string) => listKeys(client, folder) };
+  const damage = await checkHashes(
+    client,
+    (key) => NUMBERED.test(key) || generationOfCopy(key) > 0,
+    progress,
+  );
+  // The points are listed before the start, which a server that prunes meanwhile writes first.
+  const listed = (await listPoints(keys, 1)).map(pointNumberOf);
+  const first = await firstRetained(keys);
+  const numbers = listed.filter((number) => number >= first);
+  const gaps = numbers.flatMap((number, i) => {
+    const expected = (numbers[i - 1] ?? first - 1) + 1;
+    return number === expected ? [] : pointName(expected);
+  });
+  const newest = pointName(numbers.at(-1) ?? first);
+  if ((await client.size(newest)) === undefined) gaps.push(newest);
+  return { points: numbers.length, damage: [...damage, ...gaps.map((name) => missingFile(name).message)] };
+}
+
+/** The points of an earlier seal cannot be opened, so only their ciphertext is checked. */
+export async function verifyBucket(
+  client: BucketClient,
+  cipher: RepositoryCipher,
+  progress?: Progress,
+): Promise<Verified> {
+  const repository = withProgress(bucketRepository(client, cipher), progress);
+  const names = await listPoints(repository, await firstRetained(repository));
+  const outlineOf = (name: string) => openOutline(repository, name).catch(ignoreDamage);
+  const newest = await outlineOf(names.at(-1) ?? pointName(1));
+  if (newest !== undefined) throw needsOtherSeal(newest);
+  let own = 1;
+  for (const name of cipher.generation > 1 ? names : []) {
+    if (((await outlineOf(name))?.summary.seal ?? Infinity) >= cipher.generation) break;
+    own = pointNumberOf(name) + 1;
+  }
+  const verified = await verifyRepository(repository, own);
+  if (own === 1) return verified;
+  const isEarlier = (key: string) =>
+    NUMBERED.test(key) ? pointNumberOf(key) < own : generationOfCopy(key) < cipher.generation;
+  const notice = `The points before ${pointName(own)} need an earlier seal, so only their ciphertext was checked.`;
+  return {
+    ...verified,
+    damage: [...(await checkHashes(client, isEarlier, progress)), ...verified.damage],
+    notices: [...verified.notices, notice],
+  };
+}
+
+async function checkHashes(client: BucketClient, isChosen: (key: string) => boolean, progress?: Progress) {
+  const damage: string[] = [];
+  let bytes = 0;
+  for await (const { key, size } of client.list()) {
+    if (!isChosen(key)) continue;
+    const isWhole = await matchesHash(key, client.read(key, { end: size })).catch((error: unknown) => {
+      if (!(error instanceof BucketError) || !['missing', 'damaged'].includes(error.code)) throw error;
+      // A running server removes objects.
+      return error.code === 'missing';
+    });
+    if (!isWhole && damage.push(`${printable(key)} is damaged`) === MAX_NAMED) break;
+    bytes += size;
+    progress?.(bytes);
+  }
+  return damage;
+}

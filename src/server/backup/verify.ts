@@ -1,0 +1,153 @@
+/** Checks every retained file of a repository against its hash. Only a server with the seal can check the MACs. */
+
+import { CAPTURES_FOLDER } from '../../keys/volume-host/layout.ts';
+import { collectDamage, damagedFile, missingFile } from './errors.ts';
+import type { Archive } from './repository/archive.ts';
+import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
+import { readCopy } from './repository/copies.ts';
+import type { Point } from './repository/point.ts';
+import { ABANDONED_MS, staleClusterText } from './repository/point.ts';
+import type { Repository } from './repository/repository.ts';
+import {
+  copyName,
+  firstRetained,
+  IDENTITY_FILE,
+  listPoints,
+  numberedName,
+  pointName,
+  pointNumberOf,
+  rangesName,
+  readIdentity,
+  snapshotName,
+} from './repository/repository.ts';
+import { verifyChanges } from './volumes/verify.ts';
+
+export interface Verified {
+  readonly points: number;
+  /** The times of the oldest and the newest point, in milliseconds since the epoch. */
+  readonly from: number;
+  readonly to: number;
+  /** Each names a file. */
+  readonly damage: readonly string[];
+  /** What the server could not copy. */
+  readonly losses: readonly string[];
+  /** What it has not copied yet. */
+  readonly notices: readonly string[];
+}
+
+/** Returns a repository that reports the number of bytes read so far. */
+export function withProgress(repository: Repository, progress?: (bytes: number) => void): Repository {
+  let bytes = 0;
+  return {
+    ...repository,
+    read(name, at, size) {
+      bytes += size;
+      progress?.(bytes);
+      return repository.read(name, at, size);
+    },
+  };
+}
+
+/** A server may write meanwhile. If it prunes, the check starts again. Points before `from` are left out. */
+export async function verifyRepository(repository: Repository, from = 1): Promise<Verified> {
+  for (;;) {
+    const first = await firstRetained(repository);
+    const checking = new Verification(repository).run(Math.max(first, from));
+    await Promise.allSettled([checking]);
+    if (first === (await firstRetained(repository))) return checking;
+  }
+}
+
+class Verification {
+  readonly #repository: Repository;
+  readonly #damage: string[] = [];
+  readonly #notices: string[] = [];
+  readonly #collect = collectDamage(this.#damage);
+  readonly #checked = new Set<string>();
+  /** What the server had lost, by the points since the last snapshot. */
+  #lost: string[] = [];
+  #hasCaptures = false;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  async run(first: number): Promise<Verified> {
+    const repository = this.#repository;
+    const { id } = await readIdentity(repository);
+    const names = await listPoints(repository, first);
+    const head = (await openArchive<Point>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect))
+      ?.summary;
+    if (head && head.repository !== id) this.#collect(damagedFile(IDENTITY_FILE));
+    let previous: Archive<Point> | undefined;
+    let from: number | undefined;
+    let expected = first;
+    for (const name of names) {
+      const point = await checkArchive<Point>(repository, name).catch(this.#collect);
+      if (name !== pointName(expected)) this.#collect(missingFile(pointName(expected)));
+      else if (point && previous && point.summary.previous !== previous.hash)
+        this.#damage.push(`${name} does not follow ${previous.name}`);
+      expected = pointNumberOf(name) + 1;
+      previous = point;
+      from ??= point?.summary.time;
+      if (point) await this.#verifyPoint(point, first, head?.pending ?? []);
+    }
+    if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
+    const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
+    return {
+      points: names.length,
+      from: from ?? 0,
+      to: head?.time ?? 0,
+      damage: [...new Set(this.#damage)],
+      losses,
+      notices: this.#notices,
+    };
+  }
+
+  async #verifyPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
+    const { summary } = point;
+    for (const { copy } of summary.clusters) await this.#checkCopy(copy);
+    await this.#checkContent(point, pending);
+    const name = snapshotName(summary);
+    // A crash can interrupt a snapshot that no point depends on. Its content index exists only if it was written.
+    const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
+    const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
+    if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;
+    const snapshot = await checkArchive<Point>(this.#repository, name).catch(this.#collect);
+    if (snapshot === undefined) return;
+    for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
+    this.#lost = [];
+    await this.#checkContent(snapshot, pending);
+  }
+
+  async #checkContent(
+    { name, summary: { content, number } }: Archive<Point>,
+    pending: readonly string[],
+  ): Promise<void> {
+    if (content === null) return;
+    if (pending.includes(name) && (await this.#repository.size(content)) === undefined) {
+      // Without the content of the first snapshot, no point is complete.
+      const list = number === 1 ? this.#lost : this.#notices;
+      list.push(`${content} has not been written yet, so a restore would lack content`);
+      return;
+    }
+    await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
+    const index = await checkArchive(this.#repository, content).catch(this.#collect);
+    if (index === undefined) return;
+    for await (const [head] of readRecords(this.#repository, index)) {
+      if (head[0] === 'file') await this.#checkCopy(copyName(head[1]));
+      this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
+      if (head[0] === 'lost')
+        this.#lost.push(
+          `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,
+        );
+    }
+  }
+
+  async #checkCopy(name: string): Promise<void> {
+    if (this.#checked.has(name)) return;
+    this.#checked.add(name);
+    await readCopy(this.#repository, name).catch(this.#collect);
+  }
+}

@@ -1,0 +1,243 @@
+/**
+ * Keeps the repository's copy of each volume a few minutes old at most.
+ *
+ * A full capture costs work for every block, and its blocks stay for the whole retention, so a volume gets one a day. In
+ * between, it has one differential capture: the blocks that differ from the full one. Each replaces the one before it:
+ *
+ * 1. The blocks that the earlier one lacks are copied, and then the manifest. So a manifest proves that its blocks are there.
+ * 2. One commit adds the new row and deletes the earlier one, and a point is written.
+ * 3. The earlier manifest is removed, and then the blocks that only it had.
+ *
+ * The newest point therefore always names a complete capture. A crash leaves only unused copies, which pruning removes.
+ */
+
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { type Disk, listDisks } from '../../services/ec2/index.ts';
+import { BackupError } from '../errors.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { BackupSource } from '../write/source.ts';
+import {
+  blockCopy,
+  type Capture,
+  type DifferentialCapture,
+  isDifferential,
+  Manifest,
+  manifestCopy,
+} from './capture.ts';
+import { isHostDown, savedTime } from './captures.ts';
+
+export interface ChangesParts {
+  readonly source: Pick<BackupSource, 'captures' | 'rows' | 'clock'>;
+  readonly repository: RepositoryAccess;
+  /** See `PointWriter.copied`. */
+  readonly copied: () => Promise<void>;
+  readonly remove: (names: readonly string[]) => Promise<void>;
+}
+
+/** A volume, and the time up to which the repository has all its writes, in milliseconds since the epoch. */
+export type VolumeAge = readonly [id: string, time: number];
+
+type WritePoint = () => Promise<void>;
+
+const VOLUMES_AT_ONCE = 4;
+const BLOCKS_AT_ONCE = 4;
+const MAX_REPORTED = 10;
+
+/** It belongs to one session, because it remembers what the repository has. */
+export class VolumeChanges {
+  readonly #parts: ChangesParts;
+  /** Work on one volume does not overlap. */
+  readonly #queue = new TaskQueue();
+  readonly #busy = new Set<string>();
+  readonly #asOf = new Map<string, number>();
+  /** The ids of the captures that the repository is known to have. */
+  readonly #saved = new Set<string>();
+  /** The ids of the full captures whose successors are in the repository. */
+  readonly #obsolete = new Set<string>();
+  /** Counts the captures that this session has taken or dropped, and has the count at each volume's last one. */
+  readonly #taken = { count: 0, byVolume: new Map<string, number>() };
+  #isFirstRound = true;
+  #blocks = 0;
+
+  constructor(parts: ChangesParts) {
+    this.#parts = parts;
+  }
+
+  /** The volumes with the oldest content in the repository, oldest first. */
+  get oldest(): readonly VolumeAge[] {
+    return [...this.#asOf].sort(([, a], [, b]) => a - b).slice(0, MAX_REPORTED);
+  }
+
+  /** The number of volumes that are being captured, and of the blocks that were copied for them so far. */
+  get progress(): { readonly volumes: number; readonly blocks: number } {
+    return { volumes: this.#busy.size, blocks: this.#blocks };
+  }
+
+  /** Captures what is new or has changed, except volumes that an earlier call still works on. One large volume delays no other. */
+  async round(writePoint: WritePoint): Promise<void> {
+    const isIdle = ({ id }: Disk): boolean => !this.#busy.has(id);
+    await Promise.all([this.#parts.source.captures.takeMissing(), this.#refreshAll(isIdle, writePoint)]);
+  }
+
+  /** Like `round`, but covers every write before this call. Returns the ids of the disks that could not be captured. */
+  async drain(writePoint: WritePoint): Promise<readonly string[]> {
+    const { captures } = this.#parts.source;
+    // A capture that ends later would leave content to copy.
+    await captures.idle();
+    const { failed } = await captures.takeMissing();
+    return [...failed, ...(await this.#refreshAll(() => true, writePoint))];
+  }
+
+  /**
+   * Drops full captures whose successors are in the repository. A volume first gets a difference from the successor, because
+   * copying that may have taken long. Returns the ids of the volumes for which this failed, and which keep their captures.
+   */
+  async replace(obsolete: readonly Capture[], writePoint: WritePoint): Promise<readonly string[]> {
+    const { captures } = this.#parts.source;
+    if (obsolete.length === 0) return captures.drop([]).then(() => []);
+    const disks = new Set(obsolete.map(({ disk }) => disk));
+    for (const { id } of obsolete) this.#obsolete.add(id);
+    const failed = await this.#refreshAll(({ id }) => disks.has(id), writePoint);
+    const dropped = obsolete.filter(({ disk }) => !failed.includes(disk));
+    const ids = new Set(dropped.map(({ id }) => id));
+    const differences = (await captures.list()).filter(isDifferential).filter(({ base }) => ids.has(base));
+    await captures.drop(dropped);
+    // A round that listed the captures before this must list them again.
+    for (const { disk } of dropped) this.#taken.byVolume.set(disk, ++this.#taken.count);
+    for (const id of ids) for (const set of [this.#obsolete, this.#saved]) set.delete(id);
+    if (differences.length > 0) await writePoint();
+    for (const capture of differences) await this.#removeCopies(capture);
+    return failed;
+  }
+
+  /** Returns the ids of the volumes that could not be captured. */
+  async #refreshAll(isChosen: (volume: Disk) => boolean, writePoint: WritePoint): Promise<readonly string[]> {
+    const { captures, rows, clock } = this.#parts.source;
+    const [began, count] = [clock.now(), this.#taken.count];
+    const volumes = (await listDisks(rows)).filter(({ kind, hasContent }) => kind === 'volume' && hasContent);
+    const listed = Map.groupBy(await captures.list(), ({ disk }) => disk);
+    const capturesOf = async ({ id }: Disk): Promise<readonly Capture[]> =>
+      (this.#taken.byVolume.get(id) ?? 0) > count
+        ? (await captures.list()).filter(({ disk }) => disk === id)
+        : (listed.get(id) ?? []);
+    const assumeRows = (id: string): void => {
+      const time = savedTime(listed.get(id));
+      if (time !== undefined && !this.#asOf.has(id)) this.#asOf.set(id, time);
+    };
+    this.#forgetOthers(new Set(volumes.map(({ id }) => id)));
+    // After a start, the rows of an idle volume look old until it has been compared, which must raise no alert.
+    if (!this.#isFirstRound) for (const { id } of volumes) assumeRows(id);
+    this.#isFirstRound = false;
+
+    const [failed, unsavedBases]: [string[], Capture[]] = [[], []];
+    let hostFailure: unknown;
+    await inParallel(VOLUMES_AT_ONCE, volumes, async (volume) => {
+      if (!isChosen(volume)) return;
+      try {
+        // Each attempt would wait for the host.
+        if (hostFailure !== undefined && volume.attachment) throw hostFailure;
+        const base = await this.#alone(volume, async () =>
+          this.#refresh(volume, await capturesOf(volume), writePoint),
+        );
+        if (base && this.#saved.has(base.id)) this.#asOf.set(volume.id, began);
+        else if (base) unsavedBases.push(base);
+      } catch (error) {
+        if (isHostDown(error)) hostFailure = error;
+        assumeRows(volume.id);
+        if (await captures.reportFailure(volume, error)) failed.push(volume.id);
+      }
+    });
+    if (this.#taken.count > count || failed.length > 0) await captures.drop([]);
+    if (unsavedBases.length > 0) await writePoint().then(this.#parts.copied);
+    for (const { id, disk } of unsavedBases) {
+      this.#saved.add(id);
+      this.#asOf.set(disk, began);
+    }
+    return failed;
+  }
+
+  #alone<T>({ id }: Disk, work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(() => {
+      this.#busy.add(id);
+      return work().finally(() => this.#busy.delete(id));
+    }, id);
+  }
+
+  /** Takes a differential capture if one is needed. Returns its base, or undefined if the volume has no full capture yet. */
+  async #refresh(
+    volume: Disk,
+    own: readonly Capture[],
+    writePoint: WritePoint,
+  ): Promise<Capture | undefined> {
+    const { captures } = this.#parts.source;
+    // A later full capture may still be copied.
+    const base = own.find((each) => !isDifferential(each) && !this.#obsolete.has(each.id));
+    if (base === undefined) return undefined;
+    const last = own.findLast((each) => each === base || each.base === base.id) ?? base;
+    const isCurrent = last === own.at(-1) && !(await captures.hasChanged(volume, last));
+    if (isCurrent && (last === base || (await this.#isSaved(last)))) return base;
+
+    const replaced = own.filter(isDifferential);
+    let kept = new Set<string>();
+    await captures.takeDifferential(volume, { own, base }, async (capture, manifest) => {
+      kept = await this.#copy(capture, manifest, last === base ? undefined : last);
+    });
+    this.#taken.byVolume.set(volume.id, ++this.#taken.count);
+    await writePoint();
+    for (const capture of replaced) await this.#removeCopies(capture, kept);
+    return base;
+  }
+
+  /** The row may be from another repository. */
+  async #isSaved(capture: Capture): Promise<boolean> {
+    if (!this.#saved.has(capture.id) && (await this.#parts.repository.copy(manifestCopy(capture), null)))
+      this.#saved.add(capture.id);
+    return this.#saved.has(capture.id);
+  }
+
+  /** Returns the names of the copies of its blocks. */
+  async #copy(capture: DifferentialCapture, manifest: Manifest, earlier: Capture | undefined) {
+    const { repository, source } = this.#parts;
+    const present = (earlier && (await Manifest.readFromRepository(repository, earlier)))?.blocks();
+    const blocks = manifest.blocks();
+    await inParallel(BLOCKS_AT_ONCE, blocks, async ([sha256, index]) => {
+      if (present?.has(sha256)) return;
+      const block = await source.captures.readBlock(capture, [index, sha256]);
+      if (!(await repository.copy(blockCopy(capture, sha256), block ?? null)))
+        throw new BackupError('damaged', `block ${index} of ${capture.disk} cannot be read`);
+      this.#blocks += 1;
+    });
+    await repository.copy(manifestCopy(capture), manifest.bytes);
+    return new Set(blocks.keys().map((sha256) => blockCopy(capture, sha256)));
+  }
+
+  async #removeCopies(capture: DifferentialCapture, kept?: ReadonlySet<string>): Promise<void> {
+    const { repository, remove } = this.#parts;
+    this.#saved.delete(capture.id);
+    const manifest = await Manifest.readFromRepository(repository, capture);
+    const blocks = [...(manifest?.blocks().keys() ?? [])].map((sha256) => blockCopy(capture, sha256));
+    await remove([manifestCopy(capture), ...blocks.filter((name) => !kept?.has(name))]);
+  }
+
+  #forgetOthers(ids: ReadonlySet<string>): void {
+    for (const map of [this.#asOf, this.#taken.byVolume])
+      for (const id of map.keys()) if (!ids.has(id)) map.delete(id);
+  }
+}
+
+/** Calls `work` for each item, with at most `limit` calls at a time. After a failure it begins no more, and rejects. */
+async function inParallel<T>(
+  limit: number,
+  items: Iterable<T>,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  // A loop that throws closes the generator, which ends the other loops.
+  const shared = (function* () {
+    yield* items;
+  })();
+  const loops = Array.from({ length: limit }, async () => {
+    for (const item of shared) await work(item);
+  });
+  await Promise.allSettled(loops);
+  await Promise.all(loops);
+}

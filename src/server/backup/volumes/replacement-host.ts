@@ -1,0 +1,82 @@
+/**
+ * Fills the host that replaces a lost one: docs/operate/lost-machines.md.
+ *
+ * Once the operator has given up the volume host, nodes refuse every host, so the rest of the server sees only an outage.
+ * The leader fills the next host that connects from the repository. It then records that host, and fails the volumes and
+ * snapshots that the backup lacks, in one commit. Until that commit nothing else uses the host, so an interrupted attempt
+ * is simply repeated, also by another leader or on another host.
+ */
+
+import { messageOf } from '../../../base/errors.ts';
+import type { Log } from '../../../base/log.ts';
+import type { VolumeCalls, VolumeClient } from '../../../keys/volume-host/client.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { LeaderWork, Term } from '../../platform/database/leader.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
+import { listDisks, mayReplaceHost, replaceHost } from '../../services/ec2/index.ts';
+import { accessThrough, type RepositoryPlace, repositoryProcess } from '../repository/access.ts';
+import { readIdentity } from '../repository/repository.ts';
+import { listCaptures } from './captures.ts';
+import { fillHost, settle } from './restore.ts';
+
+interface ReplacementParts {
+  readonly rows: Rows;
+  readonly log: Log;
+  readonly events: EventParts;
+  readonly volumeHost: VolumeClient;
+  /** Undefined if this node has no repository. */
+  readonly place: RepositoryPlace | undefined;
+}
+
+/** Returns the leader's work of filling a replacement. */
+export const fillReplacementHosts =
+  (parts: ReplacementParts): LeaderWork =>
+  (term) =>
+    parts.volumeHost.prepareWith((id, host) => term.run(() => adopt(parts, term, id, host)));
+
+async function adopt(parts: ReplacementParts, term: Term, id: string, host: VolumeCalls): Promise<void> {
+  const { rows, log, events, volumeHost } = parts;
+  if (!(await mayReplaceHost(rows, id))) return;
+  volumeHost.problem = 'The new volume host is being filled from the backup.';
+  const { images, losses } = await fill(parts, term, whileLeading(host, term)).catch((cause: unknown) => {
+    throw new Error(`The new volume host was not filled from the backup: ${messageOf(cause)}`, { cause });
+  });
+  await retryConflicts(async () => {
+    const change = joinChanges(
+      await replaceHost(rows, id),
+      await settle(rows, async (image) => images.has(image), events.clock.now()),
+    );
+    const event = encodeServerEvent(events, 'VolumeHostReplaced', { host: id, losses: losses.length });
+    await commitWithEvent(events, event, () => rows.commit({ ...change, event }));
+  });
+  for (const loss of losses) log.warn('the new volume host lacks content', { loss });
+  log.info('the new volume host is filled, and in use');
+}
+
+/** A volume that lacks blocks fails, because no tenant would learn that those blocks now read as zeros. */
+async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeCalls) {
+  const captures = await listCaptures(rows);
+  if (place === undefined && captures.length > 0) throw new Error('this node has no setting backup');
+  if (place === undefined) return { images: new Set<string>(), losses: [] };
+  using closing = new DisposableStack();
+  const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
+  const repository = accessThrough(child, term.signal);
+  await readIdentity(repository);
+  // An interrupted attempt may have left any of these.
+  for (const { id } of [...(await listDisks(rows)), ...captures]) await host.call('remove', { id });
+  const { images, incomplete, losses } = await fillHost(repository, rows, host, async () => true);
+  // The files of a repository whose disk has dropped out would have counted as missing.
+  await readIdentity(repository);
+  return { images: new Set(images).difference(new Set(incomplete)), losses };
+}
+
+/** A former leader must not change a host that is in use. Blocks go only to captures, which are frozen by then. */
+const whileLeading = (host: VolumeCalls, term: Term): VolumeCalls => ({
+  async call(name, request) {
+    term.signal.throwIfAborted();
+    if (name !== 'writeStored') await term.confirm();
+    return host.call(name, request);
+  },
+});

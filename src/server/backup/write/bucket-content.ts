@@ -1,0 +1,46 @@
+/** Reads the content of objects from their bucket, for a backup. */
+
+import { assertDefined } from '../../../base/ids.ts';
+import type { FileRef } from '../../platform/database/table.ts';
+import { AlteredObject, type ContentBucket, MissingObject } from '../../services/s3/index.ts';
+import { COPY_CHUNK, checked } from '../repository/copies.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Patiently } from './patience.ts';
+
+function ignoreLost(error: unknown): undefined {
+  if (!(error instanceof MissingObject || error instanceof AlteredObject)) throw error;
+}
+
+export class BucketContent {
+  readonly #bucket: Pick<ContentBucket, 'locate'>;
+  readonly #repository: RepositoryAccess;
+  readonly #patiently: Patiently;
+
+  constructor(bucket: Pick<ContentBucket, 'locate'>, repository: RepositoryAccess, patiently: Patiently) {
+    this.#bucket = bucket;
+    this.#repository = repository;
+    this.#patiently = patiently;
+  }
+
+  /** Copies an object unless the repository has it. Returns false if neither has it. One of a wrong size or checksum counts as lost. */
+  async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
+    const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
+    if (await this.#repository.copy(name, null)) return true;
+    return this.#patiently(async () => {
+      const source = await this.#bucket.locate(generation).open();
+      source.willReadTo?.(max + COPY_CHUNK);
+      const read = async (at: number) => {
+        const chunk = await source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost);
+        if (chunk === undefined) return undefined;
+        const end = at + chunk.length;
+        return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
+      };
+      return this.#repository.copy(name, checked(read, ref)).finally(() => source.close());
+    });
+  }
+
+  /** Returns an object that was once in a pack, or undefined if it is lost. */
+  read(generation: string, size: number): Promise<Buffer | undefined> {
+    return this.#patiently(async () => this.#bucket.locate(generation).readSmall(size)).catch(ignoreLost);
+  }
+}

@@ -1,0 +1,353 @@
+/** Keeps a repository up to date, and decides how long others wait for it. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../../base/errors.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import type { CallProcess } from '../../../base/processes/call-process.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { repeat } from '../../../base/scheduling/repeat.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import type { Term } from '../../platform/database/leader.ts';
+import { LEASE_MS } from '../../platform/database/nodes.ts';
+import { BackupError } from '../errors.ts';
+import { accessThrough, repositoryProcess } from '../repository/access.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
+import { drainingWriter } from './drain.ts';
+import type { BackupSession, SessionParts } from './session.ts';
+import { openSession, readHead } from './session.ts';
+
+const POINT_EVERY_MS = 5000;
+const MAINTAIN_EVERY_MS = 600_000;
+const RETRY_MS = 1000;
+/** Calls and removals stop waiting after this long without progress. */
+const STALL_MS = 5000;
+/**
+ * The calls of nodes wait this long for a leader that is silent or slow, so that a change of leader ends no wait. In a rollout
+ * the new leader also gets the calls of the old one, and first reads the journal's last segment. That is not an outage.
+ */
+export const LEADER_WAIT_MS = 2 * LEASE_MS;
+const POLL_MS = 250;
+
+export interface ContinuousParts extends SessionParts {
+  readonly log: Log;
+  /** Called before each cut. The function that it returns is called once the point is durable. */
+  readonly beforeCut: () => (point: Point) => Promise<void>;
+  readonly isDiskNearlyFull: () => boolean;
+  /** Called if the server is behind its repository. It MUST stop the server. */
+  readonly behind: (error: BackupError) => void;
+  /** How often volumes are captured, in milliseconds. */
+  readonly captureEveryMs: () => number;
+  /** Whether the server is handed over, so that only `writeLastPoint` may write a point. */
+  readonly isClosed: () => boolean;
+  /** On several nodes, the term in which this node writes. */
+  readonly term?: Term;
+}
+
+export class ContinuousBackup implements Backup {
+  readonly #parts: ContinuousParts;
+  readonly #child: CallProcess;
+  readonly #maintenance = new TaskQueue();
+  readonly #writePoint = coalesceRuns(() => this.#write());
+  #abort = new AbortController();
+  #opening: Promise<BackupSession> | undefined;
+  #session: BackupSession | undefined;
+  #stopPolling: (() => void) | undefined;
+  #isStopped = false;
+  #wantsSnapshot = false;
+  /** Set if the next point is written for `writeLastPoint`. */
+  #wantsLast: { readonly isFinal: boolean } | undefined;
+  #lastCapture = Number.NEGATIVE_INFINITY;
+  #nextPoint = 0;
+  #nextMaintenance = 0;
+  #maintenanceRetryMs = RETRY_MS;
+  /** The last failure. It stays until the content has caught up too. */
+  #failure: string | undefined;
+  #maintenanceFailure: string | undefined;
+  /** Whether no point was written since the last failure. */
+  #isDown = false;
+  /** Each checks whether a wait should be given up. */
+  readonly #waits = new Set<(isDiskNearlyFull: boolean) => void>();
+
+  constructor(parts: ContinuousParts) {
+    this.#parts = parts;
+    this.#child = repositoryProcess(parts);
+  }
+
+  get state(): BackupState {
+    const [session, { problem }] = [this.#session, this];
+    const point = session?.writer.head?.summary;
+    return {
+      ...(problem !== undefined && { problem }),
+      ...(session && { id: session.id }),
+      ...(point && {
+        newest: {
+          time: point.time,
+          clusters: point.clusters,
+          staleClusters: point.staleClusters,
+          segment: point.journal.last.first,
+        },
+      }),
+      incomplete: session?.writer.incomplete ?? 0,
+      ...(session && { volumes: session.volumes.oldest }),
+    };
+  }
+
+  get writer(): BackupWriter | undefined {
+    if (this.#stopPolling === undefined || this.#isStopped) return undefined;
+    return drainingWriter({
+      session: () => this.#session,
+      open: () => this.#open(),
+      run: (work) => this.#parts.term?.run(work) ?? work(),
+      writePoint: (last) => {
+        this.#wantsLast = last ?? this.#wantsLast;
+        return this.#writePoint();
+      },
+    });
+  }
+
+  /** Whether calls do not wait, because the repository has failed. */
+  get isDown(): boolean {
+    return this.#isDown || this.#isStalled;
+  }
+
+  get problem(): string | undefined {
+    return this.#isStalled ? 'it does not respond' : (this.#failure ?? this.#maintenanceFailure);
+  }
+
+  get #isStalled(): boolean {
+    return this.#child.silentMs > STALL_MS;
+  }
+
+  get #isAvailable(): boolean {
+    return this.#stopPolling !== undefined && !this.isDown && !this.#isStopped && !this.#parts.isClosed();
+  }
+
+  /** Starts writing. Resolves when the repository has been compared with the server, or has proved unavailable. */
+  async start(): Promise<void> {
+    this.#stopPolling ??= repeat(POLL_MS, () => this.#tick());
+    await this.#wait(() => this.#open());
+  }
+
+  /** Writes a last point. Unless the writer was drained, content that it lacks is copied after the next start. */
+  async stop(): Promise<void> {
+    await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
+    this.#isStopped = true;
+    this.#stopPolling?.();
+    this.#abort.abort(new Error('the server stopped'));
+    this.#child.kill();
+    for (const check of this.#waits) check(false);
+  }
+
+  /** Returns the newest point, without writing to the repository. */
+  async peek(): Promise<Archive<Point> | undefined> {
+    return (await this.read((repository) => readHead(repository, this.#parts.source))).head;
+  }
+
+  read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
+    return work(accessThrough(this.#child, new AbortController().signal));
+  }
+
+  /** Returns whether all commits so far have become durable in the repository. */
+  async save(): Promise<boolean> {
+    const idleMs = this.#parts.source.isNode ? LEADER_WAIT_MS : STALL_MS;
+    const isSaved = await this.#wait(this.#writePoint, { idleMs });
+    if (!isSaved && this.#isAvailable) this.#report(POINT_IS_WAITING);
+    return isSaved;
+  }
+
+  /** Starts a point soon. */
+  wake(): void {
+    if (!this.#isDown) this.#nextPoint = 0;
+  }
+
+  /** Returns whether the repository takes writes now. */
+  probe(): Promise<boolean> {
+    return this.#wait(() => this.#use((session) => session.probe()));
+  }
+
+  /** See `BackupView.isCompared`. A session opens only if the server has the newest point. */
+  async isCompared(): Promise<boolean> {
+    if (this.#session === undefined) await this.#wait(() => this.#open());
+    return this.#session !== undefined;
+  }
+
+  /** See `BackupView.mayRemove`. */
+  async mayRemove(): Promise<boolean> {
+    await this.#wait(async () => (await this.#open()).writer.copied(), { needsSpace: true });
+    // A later state may need what is in a bucket or on a host. Local files can go, so that a full disk can be freed.
+    const { bucket, isNode } = this.#parts.source;
+    if (this.#session === undefined && (isNode || bucket !== undefined)) return false;
+    return !this.#isStopped && !this.#parts.isClosed();
+  }
+
+  async prune(): Promise<number> {
+    await this.maintain(true);
+    return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
+  }
+
+  /** See `BackupSession.maintain`. */
+  maintain(now: boolean): Promise<void> {
+    return this.#maintenance.run(async () => {
+      try {
+        await this.#writePoint();
+        await (await this.#open()).maintain((withSnapshot) => {
+          this.#wantsSnapshot ||= withSnapshot;
+          return this.#writePoint();
+        }, now);
+        this.#maintenanceFailure = undefined;
+        this.#maintenanceRetryMs = RETRY_MS;
+      } catch (error) {
+        if (!this.#isDown && !this.#isStopped && !this.#parts.isClosed()) {
+          this.#maintenanceFailure = messageOf(error);
+          this.#parts.log.error('the backup repository was not pruned', {
+            problem: this.#maintenanceFailure,
+          });
+          if (!(error instanceof BackupError && error.code === 'damaged')) this.#retryMaintenance();
+        }
+        throw error;
+      }
+    });
+  }
+
+  /** Only a success ends the alert, which should not outlast a brief outage by minutes. */
+  #retryMaintenance(): void {
+    this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
+    this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
+  }
+
+  #tick(): void {
+    const isFull = this.#waits.size > 0 && this.#parts.isDiskNearlyFull();
+    for (const check of this.#waits) check(isFull);
+    if (this.#isStalled) {
+      this.#report('it does not respond');
+      this.#session?.writer.releaseDatabase();
+      return;
+    }
+    if (this.#parts.isClosed()) return;
+    // Failures are reported where they occur.
+    const now = performance.now();
+    if (now >= this.#nextPoint) {
+      this.#nextPoint = now + POINT_EVERY_MS;
+      this.#writePoint().catch(() => undefined);
+    }
+    if (now >= this.#nextMaintenance && this.#failure === undefined) {
+      this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
+      this.maintain(false).catch(() => undefined);
+    }
+    if (now >= this.#lastCapture + this.#parts.captureEveryMs() && !this.#isDown) {
+      this.#lastCapture = now;
+      void this.#captureVolumes();
+    }
+  }
+
+  async #captureVolumes(): Promise<void> {
+    const { signal } = this.#abort;
+    try {
+      await (await this.#open()).volumes.round(this.#writePoint);
+    } catch (error) {
+      if (!signal.aborted) this.#parts.log.warn('volumes were not captured for the backup', { error });
+    }
+  }
+
+  async #write(): Promise<void> {
+    const last = this.#wantsLast;
+    this.#wantsLast = undefined;
+    const isClosed = this.#parts.isClosed();
+    // This must fail, because the caller may then remove what the last point still needs.
+    if (isClosed && last === undefined) throw new Error('the server is handed over');
+    return this.#use(async ({ writer }, signal) => {
+      const withSnapshot = this.#wantsSnapshot;
+      this.#wantsSnapshot = false;
+      this.#nextPoint = performance.now() + POINT_EVERY_MS;
+      const saved = this.#parts.beforeCut();
+      await saved(await writer.write(withSnapshot, isClosed && last?.isFinal));
+      if (signal.aborted) return;
+      this.#isDown = false;
+      if (this.#failure !== undefined)
+        writer.copied().then(
+          () => signal.aborted || this.#report(undefined),
+          () => undefined,
+        );
+    });
+  }
+
+  async #use(work: (session: BackupSession, signal: AbortSignal) => Promise<void>): Promise<void> {
+    const opening = this.#open();
+    const abort = this.#abort;
+    try {
+      await work(await opening, abort.signal);
+    } catch (error) {
+      this.#fail(abort, error);
+      throw error;
+    }
+  }
+
+  #open(): Promise<BackupSession> {
+    if (this.#isStopped || this.#stopPolling === undefined)
+      return Promise.reject(new Error('the backup is not running'));
+    const abort = this.#abort;
+    const failed = (error: unknown): void => this.#fail(abort, error);
+    this.#opening ??= (async () => {
+      try {
+        const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
+        this.#session = await openSession(this.#parts, access, failed);
+        // An idle server writes no point, so only this shows whether an outage is over.
+        await this.#session.probe();
+        return this.#session;
+      } catch (error) {
+        failed(error);
+        throw error;
+      }
+    })();
+    return this.#opening;
+  }
+
+  /** Ends the session that `abort` belongs to. */
+  #fail(abort: AbortController, error: unknown): void {
+    if (abort.signal.aborted) return;
+    abort.abort(error);
+    this.#abort = new AbortController();
+    this.#opening = undefined;
+    this.#isDown = true;
+    this.#lastCapture = Number.NEGATIVE_INFINITY;
+    this.#nextPoint = performance.now() + RETRY_MS;
+    this.#report(messageOf(error));
+    if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);
+  }
+
+  #report(problem: string | undefined): void {
+    const { log, path } = this.#parts;
+    if (problem !== undefined && this.#failure === undefined)
+      log.error('the backup cannot continue', { path, problem });
+    if (problem === undefined && this.#failure !== undefined) {
+      log.info('the backup repository has caught up', { path });
+      // A repository that goes away during maintenance looks damaged, and only another run ends that alert.
+      if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
+    }
+    this.#failure = problem;
+  }
+
+  /** Returns whether the work succeeded before the wait was given up. `idleMs` limits the time in which it does not use the repository. */
+  async #wait(
+    work: () => Promise<unknown>,
+    { needsSpace = false, idleMs = STALL_MS } = {},
+  ): Promise<boolean> {
+    if (!this.#isAvailable) return false;
+    const began = performance.now();
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const check = (isFull: boolean): void => {
+      const idle = performance.now() - Math.max(began, this.#child.lastProgress);
+      if (!this.#isAvailable || idle > idleMs || (needsSpace && isFull)) resolve(false);
+    };
+    this.#waits.add(check);
+    work().then(
+      () => resolve(true),
+      () => resolve(false),
+    );
+    return promise.finally(() => this.#waits.delete(check));
+  }
+}

@@ -1,0 +1,99 @@
+/** Finishes the work of the continuous backup, for a stop or a hand-over. */
+
+import { assertDefined } from '../../../base/ids.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import { BackupError } from '../errors.ts';
+import type { Point } from '../repository/point.ts';
+import type { BackupWriter } from './backup.ts';
+import type { BackupSession } from './session.ts';
+
+export interface DrainParts {
+  /** Returns the last session that was opened. */
+  session(): BackupSession | undefined;
+  /** Returns the current session. After a failure, it opens another. */
+  open(): Promise<BackupSession>;
+  /** See `Term.run`. */
+  run<T>(work: () => Promise<T>): Promise<T>;
+  writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
+}
+
+const LOST = 'some content is lost or damaged, and lockholm backup verify names it';
+
+/** Settles like `work`, but rejects with the result of `reason` if the signal aborts first. The work then continues. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: () => string): Promise<T> {
+  const aborted = Promise.withResolvers<never>();
+  const giveUp = (): void => aborted.reject(new BackupError('unavailable', reason()));
+  if (signal.aborted) giveUp();
+  signal.addEventListener('abort', giveUp);
+  return Promise.race([work, aborted.promise]).finally(() => signal.removeEventListener('abort', giveUp));
+}
+
+/** A repository that hangs fails the work after a minute, when its process is killed. */
+export function drainingWriter(parts: DrainParts): BackupWriter {
+  const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
+  const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
+    unlessAborted(run(work), signal, () => `the time ran out while ${progress()}`);
+
+  async function captureVolumes({ volumes }: BackupSession): Promise<void> {
+    const failed = await volumes.drain(() => parts.writePoint());
+    if (failed.length > 0)
+      throw new BackupError(
+        'unavailable',
+        `${failed.join(', ')} could not be captured, as the server’s output explains`,
+      );
+  }
+
+  /** Writes a point, and waits for its content. If that took long, the point names it as pending, and another follows. */
+  async function writeWithContent(
+    { writer }: BackupSession,
+    last?: { readonly isFinal: boolean },
+  ): Promise<Point> {
+    async function write(): Promise<Point> {
+      await parts.writePoint(last);
+      if ((await parts.open()).writer !== writer)
+        throw new BackupError('unavailable', 'the repository has failed');
+      return assertDefined(writer.head, 'point').summary;
+    }
+    const point = await write();
+    return point.pending.length === 0 ? point : writer.copied().then(write);
+  }
+
+  /** Work in the background may add content while the earlier content is copied. */
+  async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
+    const point = await writeWithContent(session, { isFinal });
+    return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);
+  }
+
+  function progress(): string {
+    const session = parts.session();
+    const { volumes = 0, blocks = 0 } = session?.volumes.progress ?? {};
+    const points = session?.writer.incomplete ?? 0;
+    const work = [
+      ...(volumes > 0
+        ? [`capturing ${counted(volumes, 'volume')} (${(blocks * BLOCK_SIZE) / 2 ** 20} MiB copied)`]
+        : []),
+      ...(points > 0 ? [`copying the content of ${counted(points, 'point')}`] : []),
+    ];
+    return work.join(' and ') || 'capturing new volumes and writing a point';
+  }
+
+  return {
+    get progress() {
+      return progress();
+    },
+    catchUp: (signal) =>
+      within(signal, (session) => captureVolumes(session).then(() => session.writer.copied())),
+    drain: (signal) =>
+      within(signal, async (session) => {
+        // A volume that cannot be captured must not keep the objects from the repository.
+        await captureVolumes(session).catch((error: unknown) =>
+          writeWithContent(session).then(() => Promise.reject(error)),
+        );
+        return { point: await writeWithContent(session), lost: session.lacksContent() ? LOST : undefined };
+      }),
+    writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),
+    writePoint: () => run(() => parts.writePoint()),
+  };
+}
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -1,0 +1,400 @@
+/**
+ * Appends points to a repository. Snapshots and large content follow in the background, so that they delay no point.
+ * After any failure the writer is discarded, and the next one continues from what the repository has, as after a crash.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { Row, StoreCut } from '../../platform/database/contract.ts';
+import { getRotationRecord } from '../../seal/rotation-record.ts';
+import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
+import type { Archive } from '../repository/archive.ts';
+import { ArchiveWriter, openArchive, openPoint, readRecords } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import { outlineOf, rowOfRecord, withPending } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Repository } from '../repository/repository.ts';
+import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
+import { requireAuthentic } from './authentic.ts';
+import { ContentWriter } from './content.ts';
+import type { BackupSource, Instant, SealedSource } from './source.ts';
+import { closedSegments, writeJournal, writeRows } from './source.ts';
+import { recopySegments, removeStaleSegments } from './stale-segments.ts';
+
+/** How long a point waits for its content. */
+const CONTENT_WAIT_MS = 1000;
+/** If a point has more rows with files, they are read back from the repository instead of being kept in memory. */
+const MAX_KEPT_ROWS = 50_000;
+const IDLE_MS = 60_000;
+const IDLE_CHANGES = 1000;
+const MAX_CUTS = 5;
+const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
+
+export interface PointWriterParts {
+  readonly source: BackupSource;
+  readonly repository: RepositoryAccess;
+  readonly id: string;
+  readonly head: Archive<Point> | undefined;
+  readonly isLone: boolean;
+  /** Records what the repository is about to hold. */
+  readonly announce: (point: Point) => Promise<void>;
+  /** Called when work in the background fails. */
+  readonly failed: (error: unknown) => void;
+  /** Called when the server no longer had some content of a point, or found it damaged. */
+  readonly lost?: () => void;
+}
+
+/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote it. */
+export async function openAuthentic<Summary>(
+  repository: Repository,
+  name: string,
+  source: SealedSource,
+): Promise<Archive<Summary>> {
+  const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
+    ? openPoint
+    : openArchive;
+  return requireAuthentic(
+    (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
+    source,
+  );
+}
+
+export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>
+  seal < domain.inForce.sealGeneration;
+
+export class PointWriter {
+  head: Archive<Point> | undefined;
+  readonly #parts: PointWriterParts;
+  /** See `Point.pending`. */
+  readonly #pending: Set<string>;
+  /** Work that may still read files of the data folder. */
+  readonly #work = new Set<Promise<unknown>>();
+  readonly #cuts = new Set<StoreCut>();
+  #isFirstWrite = true;
+
+  constructor(parts: PointWriterParts) {
+    this.#parts = parts;
+    this.head = parts.head;
+    this.#pending = new Set(this.#headOfThisSeal()?.pending);
+  }
+
+  /** A point of an earlier seal cannot be authenticated, so nothing is built on its content. */
+  #headOfThisSeal(): Point | undefined {
+    const point = this.head?.summary;
+    return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
+  }
+
+  /** The number of points and snapshots whose content is still being copied. */
+  get incomplete(): number {
+    return this.#pending.size;
+  }
+
+  /** Copies the content that an earlier writer left unfinished. */
+  resume(): void {
+    this.#finish([...this.#pending]);
+  }
+
+  /** Copies the content of snapshots that a former leader published after this writer had found them missing. */
+  adopt(snapshots: readonly Point[]): void {
+    this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
+  }
+
+  #finish(names: readonly string[]): void {
+    const { repository, source } = this.#parts;
+    const finish = async (): Promise<void> => {
+      for (const name of names) {
+        // A snapshot may never have been published, and a point may have been pruned.
+        if ((await repository.size(name)) !== undefined)
+          await this.#copyContentOf(await openAuthentic(repository, name, source));
+        this.#pending.delete(name);
+      }
+    };
+    void this.#track(finish());
+  }
+
+  /** Resolves when everything that was cut before this call has been copied, and rejects if that fails. */
+  async copied(): Promise<void> {
+    await Promise.all(this.#work);
+  }
+
+  /** Rejects if another server has continued the repository. An idle server writes no point that would show it. */
+  checkNotReplaced(): Promise<void> {
+    const number = (this.head?.summary.number ?? 0) + 1;
+    return this.#checkNotReplaced({ number, timeline: this.#parts.source.timeline() });
+  }
+
+  /** Ends all reads of the database, which would delay erasures. Work that still needs them fails. */
+  releaseDatabase(): void {
+    for (const cut of this.#cuts) void this.#release(cut);
+  }
+
+  /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See `Point.isFinal`. */
+  async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
+    // The work is registered before the cut, so that no removal after the cut can miss it.
+    const background: Promise<unknown>[] = [];
+    const written = Promise.resolve().then(() =>
+      this.#write(withSnapshot, isFinal, (work) => {
+        background.push(work);
+        return this.#track(work);
+      }),
+    );
+    void this.#track(written.then(() => Promise.all(background)));
+    return written;
+  }
+
+  async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
+    const { source, repository, isLone } = this.#parts;
+    const before = this.#headOfThisSeal();
+    const { point: described, ...instant } = await this.#cut(withSnapshot);
+    const point: Point = isFinal ? { ...described, isFinal } : described;
+    if (this.#isFirstWrite && before?.hasChanges === false) await recopySegments(repository, instant, before);
+    this.#isFirstWrite = false;
+    if (
+      before &&
+      !withSnapshot &&
+      instant.unnumbered.length === 0 &&
+      (await this.#isRedundant(point, before))
+    ) {
+      await this.#release(instant.cut);
+      return before;
+    }
+    await this.#parts.announce(point);
+    await removeStaleSegments(repository, instant, this.head);
+    const archive = new ArchiveWriter(repository, pointName(point.number));
+    if (before === undefined || !point.hasChanges) {
+      const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
+      await (isLone ? copying : waitBriefly(copying));
+      return (await this.#publish(archive, point)).summary;
+    }
+    const rows: Row[] = [];
+    await writeRows(
+      archive,
+      source,
+      instant,
+      before.position,
+      (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
+    );
+    if (withSnapshot) this.#pending.add(snapshotName(point));
+    else await this.#release(instant.cut);
+    await writeJournal(archive, instant, before.journal);
+    const name = pointName(point.number);
+    const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
+    if (content !== null) this.#pending.add(name);
+    if (content !== null && rows.length < MAX_KEPT_ROWS)
+      await waitBriefly(inBackground(this.#copyContent(name, content, rows)));
+    const published = await this.#publish(archive, { ...point, content });
+    if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
+    if (withSnapshot)
+      void inBackground(this.#writeSnapshot(point, instant).then((made) => this.#copyContentOf(made)));
+    return published.summary;
+  }
+
+  /**
+   * HSMs are backed up after the cut, so they have every key that the rows name. A password is stored before the HSMs
+   * get it, so the cut is repeated if one was stored in between.
+   */
+  async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
+    const { source, repository } = this.#parts;
+    const number = (this.head?.summary.number ?? 0) + 1;
+    let known = this.#headOfThisSeal()?.clusters ?? [];
+    const record =
+      source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
+    for (let cuts = 1; ; cuts++) {
+      const passwords = source.passwordChanges();
+      const time = source.clock.now();
+      const keys = source.domain.inForce.keys;
+      const instant = await source.cut();
+      this.#cuts.add(instant.cut);
+      const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
+        const copy = numberedName('clusters', number, image.backupId);
+        if (!(await repository.copy(copy, { path })))
+          throw new BackupError('unavailable', `${path} cannot be read`);
+        return { ...image, copy };
+      });
+      if (
+        passwords === source.passwordChanges() ||
+        images.every((image) => known.includes(image)) ||
+        cuts === MAX_CUTS
+      ) {
+        const remote = await this.#takeRemoteImages(number);
+        const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
+        return {
+          ...instant,
+          point: {
+            ...this.#describe(instant),
+            ...(record && { rotations: record.proofs }),
+            number,
+            time,
+            domainKeys,
+            clusters: [...images, ...remote],
+            staleClusters: stale,
+          },
+        };
+      }
+      known = images;
+      await this.#release(instant.cut);
+    }
+  }
+
+  /** A lone snapshot has none: the HSMs on other machines outlast the server, and a tenant could not restore from it. */
+  async #takeRemoteImages(number: number): Promise<Point['clusters']> {
+    const { source, repository, isLone } = this.#parts;
+    if (isLone) return [];
+    // The image of a lost machine cannot be made again, so it outlasts a rotation of the seal. The head is then not
+    // authentic, but the tenant's secrets authenticate an image.
+    const known = this.head?.summary.clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
+    return source.clusters.takeRemote(known ?? [], async (image, bytes) => {
+      const copy = numberedName('clusters', number, image.backupId);
+      await repository.copy(copy, bytes);
+      return { ...image, copy };
+    });
+  }
+
+  #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
+    const {
+      source: { node, writer, data, isNode, lockholm, timeline, domain },
+      id: repository,
+      isLone,
+    } = this.#parts;
+    const before = this.#headOfThisSeal();
+    const { sealGeneration: seal } = domain.inForce;
+    const { schema, position } = cut;
+    const hasChanges =
+      !isRepaired &&
+      before?.schema === schema &&
+      BigInt(before.position) >= BigInt(cut.feedStart) &&
+      before.journal.last.first >= journal.first;
+    return {
+      id: randomUUID(),
+      previous: this.head?.hash ?? '',
+      timeline: timeline(),
+      ...(seal > 1 && { seal }),
+      hasChanges,
+      isLone,
+      repository,
+      lockholm,
+      node,
+      writer,
+      ...(!isNode && { folder: data }),
+      schema,
+      position,
+      journal,
+      segments: [],
+      content: null,
+      pending: [],
+    };
+  }
+
+  async #isRedundant(point: Point, before: Point): Promise<boolean> {
+    const state = ({ journal, clusters, staleClusters, isFinal, folder = '' }: Point) =>
+      canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
+    return (
+      state(point) === state(before) &&
+      before.pending.length === this.#pending.size &&
+      Math.abs(point.time - before.time) < IDLE_MS &&
+      (point.position === before.position || (point.hasChanges && (await this.#hasOnlyHeartbeats(before))))
+    );
+  }
+
+  /** Nodes commit every second even when they are idle, but only to tables that are in no backup. */
+  async #hasOnlyHeartbeats({ position }: Point): Promise<boolean> {
+    const { store, tableNamed } = this.#parts.source;
+    const changes = await store.changes(position, IDLE_CHANGES);
+    return (
+      changes.length < IDLE_CHANGES && changes.every(({ table }) => tableNamed(table).backup === 'never')
+    );
+  }
+
+  /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
+  async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
+    const { repository, source } = this.#parts;
+    const name = pointName(number);
+    if ((await repository.size(name)) === undefined) return;
+    const { summary } = await openAuthentic<Point>(repository, name, source);
+    if (summary.timeline === timeline) return;
+    // It takes no seal to copy a point from a former repository, so that must not cause a lasting hold.
+    if (summary.repository !== this.#parts.id)
+      throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
+    throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
+  }
+
+  async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
+    const { repository, source } = this.#parts;
+    // The disk may have been exchanged, or another server may have continued and pruned the repository.
+    if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
+      throw damagedFile(this.head.name);
+    await this.#checkNotReplaced(point);
+    const summary = withPending(point, this.#pending);
+    this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
+    // No later point names the newest one, so only this file shows its loss.
+    await putFile(repository, endName(point.number), '');
+    await repository.removeEndsBefore(point.number);
+    return this.head;
+  }
+
+  async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
+    const { cut, extent } = instant;
+    const { repository, source } = this.#parts;
+    const archive = new ArchiveWriter(repository, snapshotName(point));
+    this.#pending.add(snapshotName(point));
+    await writeRows(archive, source, instant, undefined);
+    await this.#release(cut);
+    await writeJournal(archive, instant);
+    const files = closedSegments(extent);
+    const segments = files.map(({ path }) => path);
+    for (const { first, kind, path } of files)
+      if (!(await instant.copySegment(repository, first, kind)))
+        throw new BackupError('unavailable', `${path} of the server has expired or cannot be read`);
+    const content = numberedName('content', point.number, `${point.id}-all`);
+    return archive.publish({ ...point, segments, content }, source.authenticator);
+  }
+
+  async #copyContentOf(archive: Archive<Point>): Promise<void> {
+    const { repository, source } = this.#parts;
+    const { content } = archive.summary;
+    if (content === null || (await repository.size(content)) !== undefined) return;
+    // An archive's hash is checked only at its end. Until then, forged rows could name any file of the data folder.
+    async function* authentic(page: readonly Row[]): AsyncGenerator<Row> {
+      if ((await source.authenticator.verify(page)).includes(false)) throw damagedFile(archive.name);
+      yield* page;
+    }
+    async function* rows(): AsyncGenerator<Row> {
+      const page: Row[] = [];
+      for await (const [head, body] of readRecords(repository, archive)) {
+        if (head[0] !== 'row' || head[3] === 0 || source.tableNamed(head[1]).files === 'none') continue;
+        if (page.push(rowOfRecord(head, body)) === 500) yield* authentic(page.splice(0));
+      }
+      yield* authentic(page);
+    }
+    await this.#copyContent(archive.name, content, rows());
+  }
+
+  async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
+    const { repository, source, isLone } = this.#parts;
+    const { lost } = await new ContentWriter(repository, source, name, isLone).write(rows);
+    this.#pending.delete(of);
+    if (lost > 0) this.#parts.lost?.();
+  }
+
+  async #release(cut: StoreCut): Promise<void> {
+    // This fails only if the store is closed, which ends the cut too.
+    if (this.#cuts.delete(cut)) await cut.close().catch(() => undefined);
+  }
+
+  /** Failed work stays registered, so that `copied` keeps rejecting. */
+  #track<T>(work: Promise<T>): Promise<T> {
+    this.#work.add(work);
+    work.then(
+      () => this.#work.delete(work),
+      (error: unknown) => {
+        this.#parts.failed(error);
+        this.releaseDatabase();
+      },
+    );
+    return work;
+  }
+}
+
+const waitBriefly = (work: Promise<void>): Promise<void> =>
+  Promise.race([work, delay(CONTENT_WAIT_MS, undefined, { ref: false })]);

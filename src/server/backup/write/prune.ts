@@ -1,0 +1,150 @@
+/** Removes the points before a complete snapshot, and the files that only they need. */
+
+import { assertDefined } from '../../../base/ids.ts';
+import { changedPoints, ignoreDamage, missingFile } from '../errors.ts';
+import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
+import { findCopy, readCopy } from '../repository/copies.ts';
+import type { ContentSummary, Point } from '../repository/point.ts';
+import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
+import type { Repository } from '../repository/repository.ts';
+import {
+  copyName,
+  endName,
+  firstRetained,
+  listCopies,
+  listNumbered,
+  pointName,
+  putFile,
+  rangesName,
+  snapshotName,
+  startName,
+  withoutAlias,
+} from '../repository/repository.ts';
+import { baseOfCopy } from '../volumes/capture.ts';
+import type { PointWriter } from './point-writer.ts';
+import { openAuthentic } from './point-writer.ts';
+import type { BackupSource } from './source.ts';
+
+const UNUSED_AT_ONCE = 10_000;
+
+export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
+  /** See `ContentSummary.lost`. Undefined while the content is being copied. */
+  readonly lost: number | undefined;
+}
+
+/** Returns the retained snapshots, oldest first, without those that are damaged or whose point was never written. */
+export async function listSnapshots(
+  repository: Repository,
+  source: BackupSource,
+): Promise<readonly KnownSnapshot[]> {
+  const read = async <Summary>(name: string) =>
+    (await openAuthentic<Summary>(repository, name, source).catch(ignoreDamage))?.summary;
+  const first = await firstRetained(repository);
+  const found: KnownSnapshot[] = [];
+  for (const name of await listNumbered(repository, 'snapshots')) {
+    const snapshot = await read<Point>(name);
+    if (
+      !snapshot?.content ||
+      snapshot.number < first ||
+      (await read<Point>(pointName(snapshot.number)))?.id !== snapshot.id
+    )
+      continue;
+    const content = await read<ContentSummary>(snapshot.content);
+    found.push({ ...content, ...snapshot, lost: content?.lost });
+  }
+  return found;
+}
+
+/** Rejects if another writer has added a point. */
+export async function requireSoleWriter(
+  repository: Repository,
+  writer: Pick<PointWriter, 'head'>,
+): Promise<void> {
+  // The head is read last, because this writer may add points meanwhile.
+  const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
+  if (end > endName(writer.head?.summary.number ?? 0)) throw changedPoints();
+}
+
+export class Pruner {
+  /** The writer MUST use this access, so that a copy is not removed just as a new point comes to rely on it. */
+  readonly repository: RepositoryAccess;
+  /** Journal segments that were read once. Each snapshot names all of them again. */
+  readonly #intact = new Set<string>();
+  #used: Set<number> | undefined;
+  readonly #listBases: () => Promise<ReadonlySet<string>>;
+
+  /** `listBases` returns the ids of the captures that the server has now. The differences from them are kept. */
+  constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>) {
+    this.#listBases = listBases;
+    this.repository = {
+      ...repository,
+      copy: (name, source) => {
+        this.#used?.add(fingerprintOf(name));
+        return repository.copy(name, source);
+      },
+    };
+  }
+
+  /** Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap. */
+  async prune(kept: Point, writer: Pick<PointWriter, 'copied' | 'head'>): Promise<void> {
+    const { repository } = this;
+    const content = assertDefined(kept.content ?? undefined, 'content index');
+    const images = kept.clusters.map(({ copy }) => copy);
+    const own = [pointName(kept.number), snapshotName(kept), content, rangesName(content)];
+    // The snapshot is about to become the only way to restore.
+    for (const name of own) await checkArchive(repository, name);
+    for (const name of images) await readCopy(repository, name);
+    await this.#checkCopies(kept, content);
+    await putFile(repository, startName(kept.number), '');
+    await repository.removePointsBefore(kept);
+    this.#used = new Set();
+    try {
+      // Earlier copies are in an index after this, and later ones add themselves.
+      await writer.copied();
+      await this.#removeUnused(this.#used, content, writer);
+    } finally {
+      this.#used = undefined;
+    }
+  }
+
+  /** Older points have a second copy of the journal, so its hashes are checked. Reading all objects would take too long. */
+  async #checkCopies({ segments }: Point, index: string): Promise<void> {
+    const { repository } = this;
+    for (const name of segments.map(copyName)) {
+      await (this.#intact.has(name) ? findCopy : readCopy)(repository, name);
+      this.#intact.add(name);
+    }
+    for await (const [head] of readRecords(repository, await openArchive(repository, index)))
+      if (head[0] === 'file') await findCopy(repository, copyName(head[1]));
+  }
+
+  async #removeUnused(
+    used: Set<number>,
+    keptIndex: string,
+    writer: Pick<PointWriter, 'head'>,
+  ): Promise<void> {
+    const { repository } = this;
+    const [snapshots, indexes] = [
+      await listNumbered(repository, 'snapshots'),
+      await listNumbered(repository, 'content'),
+    ];
+    // A disk that is briefly unmounted lists nothing, which must not make every copy look unused.
+    if (snapshots.length === 0 || !indexes.includes(keptIndex)) throw missingFile(keptIndex);
+    for (const name of snapshots)
+      for (const path of (await openArchive<Point>(repository, name)).summary.segments)
+        used.add(fingerprintOf(copyName(path)));
+    for (const name of indexes)
+      for await (const [head] of readRecords(repository, await openArchive(repository, name)))
+        if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
+    const bases = await this.#listBases();
+    const isUsed = (name: string): boolean =>
+      used.has(fingerprintOf(withoutAlias(name))) || bases.has(baseOfCopy(name) ?? '');
+    const checks = { requireSoleWriter: () => requireSoleWriter(repository, writer), isNeeded: isUsed };
+    const unused: string[] = [];
+    for await (const name of listCopies(repository))
+      if (!isUsed(name) && unused.push(name) === UNUSED_AT_ONCE)
+        await repository.removeCopies(unused.splice(0), checks);
+    await repository.removeCopies(unused, checks);
+    await repository.removeEarlierCopies();
+  }
+}

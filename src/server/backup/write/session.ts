@@ -1,0 +1,352 @@
+/** The use of a repository, from opening it until the first failure. */
+
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { DAY_MS } from '../../../base/clock.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { listGaps } from '../../log/history/gaps.ts';
+import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
+import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
+import { BackupError, OutdatedError, ReplacedError, RolledBackError } from '../errors.ts';
+import {
+  getBackup,
+  leaveOtherRepositories,
+  updateBackup,
+  withoutPointsBefore,
+  withPoint,
+} from '../record.ts';
+import { refuseCopiedFolder } from '../recover/copied-folder.ts';
+import type { RepositoryPlace } from '../repository/access.ts';
+import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
+import { mayRepeatEvents, type Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Repository } from '../repository/repository.ts';
+import {
+  firstRetained,
+  listNumbered,
+  pointName,
+  pointNumberOf,
+  readIdentity,
+} from '../repository/repository.ts';
+import { VolumeChanges } from '../volumes/changes.ts';
+import { requireAuthentic } from './authentic.ts';
+import { isOfEarlierSeal, PointWriter } from './point-writer.ts';
+import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
+import type { BackupSource } from './source.ts';
+
+export interface SessionParts extends RepositoryPlace {
+  readonly source: BackupSource;
+  readonly days: () => number;
+  readonly guard: Pick<ClockGuard, 'check'>;
+  /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
+  readonly continues: () => string | undefined;
+}
+
+/** A snapshot that lacks content is repeated after this time. */
+const RETRY_SNAPSHOT_MS = 3_600_000;
+
+const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
+  lostRows ? ` (${printable(lostRows.join(', '))})` : '';
+
+/**
+ * A repository has a role for this server, which writes to the `current` one, and has left a `former` one by a restore or for
+ * another. An `unknown` one belongs to a copy or a drill, unless this server's disk is older than it.
+ */
+type Relation = 'current' | 'former' | 'unknown';
+
+/** `number` is that of a point. Only one from after this server's first can be that of a successor. */
+async function relationTo(id: string, number: number, source: BackupSource): Promise<Relation> {
+  const record = await getBackup(source.rows, id);
+  if (record === undefined) return 'unknown';
+  const { timeline = { id: '', from: 1 }, isLeft } = record.value;
+  return !isLeft && timeline.id === source.timeline() && timeline.from <= number ? 'current' : 'former';
+}
+
+/** Another history in a former repository shows nothing about this server's state, so it causes no hold. */
+const doubtAbout = (relation: Relation, message: string): BackupError =>
+  relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
+
+const otherHistory = (finding: string, relation: Relation): BackupError =>
+  doubtAbout(
+    relation,
+    `${finding} That point belongs to another history: check that --backup names this server's current repository`,
+  );
+const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
+  doubtAbout(
+    relation,
+    `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
+      'either another server has replaced this one, or the point was forged and this server needs a new repository',
+  );
+
+/** Returns the id of a repository and its newest point. Writes nothing. */
+export async function readHead(repository: Repository, source: BackupSource) {
+  const { id } = await readIdentity(repository);
+  const name = (await listNumbered(repository, 'points')).at(-1);
+  if (pointNumberOf(name ?? pointName(1)) < (await firstRetained(repository)))
+    throw new BackupError('damaged', 'its points were removed: use a new repository');
+  if (name === undefined) return { id, head: undefined };
+  const head = await openPoint(repository, name);
+  // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
+  if (isOfEarlierSeal(head.summary, source)) return { id, head };
+  return {
+    id,
+    head: await requireAuthentic(head, source).catch(async (error: unknown) => {
+      const relation = await relationTo(id, pointNumberOf(name), source);
+      if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
+        throw unprovenSuccessor(name, relation);
+      if (error instanceof ReplacedError && relation !== 'current')
+        throw otherHistory(`${name} was written after a rotation of the seal by another server.`, relation);
+      throw error;
+    }),
+  };
+}
+
+/**
+ * Whether the repository has no point yet from after this server's last rotation. Only then does a point that cannot be
+ * authenticated stop the server, because it may be that of a successor. At other times a forger must not be able to.
+ */
+async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promise<boolean> {
+  const { sealGeneration } = domain.inForce;
+  const record = sealGeneration > 1 ? await getBackup(rows, id) : undefined;
+  return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
+}
+
+/** Whether this server once had the state of the point, or has recorded a gap for it. */
+async function isOwnPast(
+  repository: Repository,
+  head: Archive<Point>,
+  { source, continues }: SessionParts,
+): Promise<boolean> {
+  if (head.summary.timeline !== source.timeline()) return head.hash === continues();
+  const position = await source.store.position();
+  await source.journal.catchUp();
+  if (await hasPoint(repository, head, position, source.journal)) return true;
+  return source.isNode && (await listGaps(source.rows)).some(({ leaves }) => leaves === head.hash);
+}
+
+/** Whether a store at this position, with this journal, has everything that a point of its timeline has. */
+export async function hasPoint(
+  repository: Repository,
+  point: Archive<Point>,
+  position: string,
+  log: Pick<LogSnapshot, 'first' | 'read'> & Partial<Pick<LogSnapshot, 'unnumbered'>>,
+): Promise<boolean> {
+  const { size, lastEvent } = point.summary.journal;
+  if (BigInt(point.summary.position) > BigInt(position)) return false;
+  if (size <= log.first) return true;
+  // An old copy of the store may have grown to the same size with other events.
+  const missing = new Set(await unnumberedOf(repository, point));
+  for (const { id } of log.unnumbered ?? []) missing.delete(id);
+  for await (const { id, index } of log.read(size - 1)) {
+    if (index === size - 1 && lastEvent !== '' && id !== lastEvent) return false;
+    missing.delete(id);
+    if (missing.size === 0) return true;
+  }
+  return false;
+}
+
+async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
+  const ids: string[] = [];
+  if (!isOutline(point) && !mayRepeatEvents(point.summary))
+    for await (const [head] of readRecords(repository, point)) if (head[0] === 'outbox') ids.push(head[1]);
+  return ids;
+}
+
+/** Returns the first sentence of every message about a point that the server lacks. */
+export const behindText = (path: string, { time }: Point): string =>
+  `This server is behind its backup repository ${path}, whose point of ${isoTime(time)} it does not have.`;
+
+/** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data, or if that is a copy. */
+export async function readOwnHead(repository: Repository, parts: SessionParts) {
+  const { source, path } = parts;
+  const { id, head } = await readHead(repository, source);
+  if (head?.summary.isLone)
+    throw new BackupError(
+      'target',
+      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
+    );
+  if (head === undefined) return { id, head };
+  const isAuthentic = !isOfEarlierSeal(head.summary, source);
+  if (await isOwnPast(repository, head, parts)) {
+    if (isAuthentic) await refuseCopiedFolder(head.summary, source);
+    return { id, head };
+  }
+  if (!isAuthentic) {
+    if (await awaitsNewSeal(id, source))
+      throw unprovenSuccessor(head.name, await relationTo(id, pointNumberOf(head.name), source));
+    throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
+  }
+  // From here on the point is authentic, unlike `id`.
+  const behind = behindText(path, head.summary);
+  const { timeline, number } = head.summary;
+  const relation = await relationTo(head.summary.repository, number, source);
+  if (timeline === source.timeline())
+    throw new RolledBackError(
+      `${behind} Its data was put back, or it is a copy.`,
+      { hash: head.hash, number },
+      relation === 'current',
+    );
+  if (relation !== 'current') throw otherHistory(behind, relation);
+  throw new ReplacedError(
+    `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
+  );
+}
+
+/** Rejects like `readOwnHead`. */
+export async function openSession(
+  parts: SessionParts,
+  access: RepositoryAccess,
+  failed: (error: unknown) => void,
+) {
+  const { source, path, days, guard } = parts;
+  const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
+  const { repository } = pruner;
+  const { id, head } = await readOwnHead(repository, parts);
+  await repository.removeUploads();
+  const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
+  let snapshots = await listSnapshots(repository, source);
+  let hasLostContent = false;
+  // Until this server's first point, the one that it replaces may still prune the copies which that point needs.
+  let isSuccessor = head !== undefined && head.summary.timeline !== source.timeline();
+  let hasLeftOthers = false;
+  async function announce(point: Point): Promise<void> {
+    await updateBackup(source.rows, id, (known) => {
+      const { seal = 1 } = writer.head?.summary ?? {};
+      const {
+        deleted: _,
+        isLeft: _isLeft,
+        ...record
+      } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      const isNewTimeline = point.timeline !== (known?.timeline?.id ?? '');
+      return withPoint(
+        {
+          ...record,
+          kind: 'repository',
+          status: 'Complete',
+          path,
+          days: days(),
+          ...provider,
+          ...(seal > 1 && { seal }),
+          ...(isNewTimeline && { timeline: { id: point.timeline, from: point.number } }),
+        },
+        point,
+      );
+    });
+    if (!hasLeftOthers) await leaveOtherRepositories(source.rows, id);
+    hasLeftOthers = true;
+  }
+  const lost = (): void => {
+    hasLostContent = true;
+  };
+  const writer: PointWriter = new PointWriter({
+    source,
+    repository,
+    id,
+    head,
+    isLone: false,
+    announce,
+    failed,
+    lost,
+  });
+  writer.resume();
+  const volumes = new VolumeChanges({
+    source,
+    repository,
+    copied: () => writer.copied(),
+    async remove(names) {
+      // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.
+      if (isSuccessor) return;
+      await repository.removeCopies(names, {
+        requireSoleWriter: () => requireSoleWriter(repository, writer),
+      });
+    },
+  });
+
+  /** The points after a missing one cannot be restored until there is a new snapshot. */
+  async function hasGapAfter({ number }: Point): Promise<boolean> {
+    const numbers = (await listNumbered(repository, 'points')).map(pointNumberOf);
+    return numbers.filter((each) => each >= number).some((each, i) => each !== number + i);
+  }
+
+  async function prune(kept: Point): Promise<void> {
+    await writer.checkNotReplaced();
+    await pruner.prune(kept, writer);
+    // The record changes last, so that it never claims less than the repository holds.
+    await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
+  }
+
+  return {
+    id,
+    writer,
+    volumes,
+    snapshots: () => snapshots,
+    /** Whether content could not be copied for the last snapshot, or since. */
+    lacksContent: () => hasLostContent || (snapshots.at(-1)?.lost ?? 0) > 0,
+
+    probe: () => repository.probe(),
+
+    /**
+     * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The writer MUST
+     * have written a point.
+     */
+    async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
+      await writer.copied();
+      snapshots = await listSnapshots(repository, source);
+      if (snapshots.some(({ lost }) => lost === undefined)) {
+        writer.adopt(snapshots.filter(({ lost }) => lost === undefined));
+        await writer.copied();
+        snapshots = await listSnapshots(repository, source);
+      }
+      const last = snapshots.at(-1);
+      const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
+      if (isSuccessor) repository.rereadRemovals();
+      const isDue =
+        now ||
+        isSuccessor ||
+        last?.timeline !== source.timeline() ||
+        (await hasGapAfter(last)) ||
+        Math.abs(source.clock.now() - last.time) >= interval;
+      const { obsolete, failed } = await source.captures.take(isDue);
+      if (obsolete.length > 0) {
+        await writePoint(false);
+        await writer.copied();
+      }
+      const unread = [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
+      if (isDue) {
+        hasLostContent = false;
+        await writePoint(true);
+        await writer.copied();
+        isSuccessor = false;
+        snapshots = await listSnapshots(repository, source);
+      }
+      const newest = snapshots.at(-1);
+      if (newest?.lost !== 0 || (now && newest.id === last?.id))
+        throw new BackupError(
+          'damaged',
+          `the newest snapshot lacks content that is lost or damaged${examplesOf(newest)}, so nothing is pruned: ` +
+            'lockholm backup verify names all of it; restore or delete it',
+        );
+      if (now && unread.length > 0)
+        throw new BackupError(
+          'damaged',
+          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output`,
+        );
+      if (now) return prune(newest);
+      // The work above may have taken days, and the guard would take an old reading for a jump of the clock.
+      const time = source.clock.now();
+      if ((await guard.check(time)) !== undefined) return;
+      const first = await firstRetained(repository);
+      const limit = time - days() * DAY_MS;
+      // A snapshot that was taken while the clock was behind must not displace those before it.
+      const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
+      const kept = snapshots.findLast(
+        (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
+      );
+      const record = await getBackup(source.rows, id);
+      if (kept === undefined || kept.number <= (record?.value.firstPoint ?? 1)) return;
+      await prune(kept);
+    },
+  };
+}
+
+export type BackupSession = Awaited<ReturnType<typeof openSession>>;

@@ -1,0 +1,108 @@
+/** What a backup reads from a running server, and how it writes one instant of it. */
+
+import type { Clock } from '../../../base/clock.ts';
+import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
+import { type FileKind, KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
+import type { Tiles } from '../../log/tree/tiles.ts';
+import type { EncodedEvent, ServerJournal } from '../../platform/audit/contract.ts';
+import type { Row, Store, StoreCut } from '../../platform/database/contract.ts';
+import { macText } from '../../platform/database/row-content.ts';
+import type { RowAuthenticator, Rows, Stored } from '../../platform/database/rows-contract.ts';
+import type { FileRef, Table, Tables } from '../../platform/database/table.ts';
+import type { Domain } from '../../seal/domain-keys/domain.ts';
+import type { ClusterImages } from '../../services/cloudhsm/index.ts';
+import type { ContentBucket } from '../../services/s3/index.ts';
+import type { ArchiveWriter } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Captures } from '../volumes/captures.ts';
+
+export interface BackupSource extends Tables {
+  readonly data: string;
+  readonly node: string;
+  /** See `Point.writer`. */
+  readonly writer: string;
+  readonly lockholm: string;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly rows: Rows;
+  readonly journal: ServerJournal;
+  readonly cut: () => Promise<Instant>;
+  readonly authenticator: RowAuthenticator;
+  readonly domain: Pick<Domain, 'inForce'>;
+  readonly clusters: Pick<ClusterImages, 'take' | 'takeRemote'>;
+  readonly captures: Captures;
+  readonly tiles: Pick<Tiles, 'readBundle'>;
+  /** Where the content of objects is, unless it is in the data folder. */
+  readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
+  /** Whether the server is one of the nodes on a database. */
+  readonly isNode: boolean;
+  /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */
+  readonly isContinuous: boolean;
+  /** See `ServiceContent.listedFiles`. */
+  readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;
+  /** Counts the commits that changed the password of a key store. */
+  readonly passwordChanges: () => number;
+  /** See `Point.timeline`. */
+  readonly timeline: () => string;
+}
+
+/** The parts that authenticate a point. */
+export interface SealedSource {
+  readonly authenticator: RowAuthenticator;
+  readonly domain: { readonly inForce: { readonly sealGeneration: number } };
+}
+
+/** Bytes of a segment file. The path is relative to a data folder. */
+export interface JournalRange {
+  readonly path: string;
+  readonly at: number;
+  readonly bytes: Buffer;
+}
+
+/**
+ * Rows and journal at one instant. An entry in the journal has its change in the rows, and a change in the rows has its
+ * event in the journal or among the unnumbered events. The journal can still be read after the cut is closed.
+ */
+export interface Instant {
+  readonly cut: StoreCut;
+  readonly unnumbered: readonly EncodedEvent[];
+  /** Whether a repair has replaced entries of which earlier points may have the bytes, so that they cannot be continued. */
+  readonly isRepaired: boolean;
+  readonly extent: Point['journal'] & { readonly closed: readonly { readonly first: number }[] };
+  /** Yields the journal's bytes after an earlier extent, or else those of its last segment. */
+  ranges(since?: Point['journal']): AsyncIterable<JournalRange>;
+  /** Copies a file of a closed segment, unless the repository has it. Returns false if neither has it. */
+  copySegment(repository: RepositoryAccess, first: number, kind: FileKind): Promise<boolean>;
+}
+
+/** Returns the files of the journal's closed segments. */
+export const closedSegments = ({ closed }: Pick<Instant['extent'], 'closed'>) =>
+  closed.flatMap(({ first }) =>
+    KINDS.map((kind) => ({ first, kind, path: segmentPath(JOURNAL_FOLDER, first, kind) })),
+  );
+
+/** Writes the unnumbered events and the rows that changed after `since`, or all rows. Reports those that may name files. */
+export async function writeRows(
+  archive: ArchiveWriter,
+  source: BackupSource,
+  { cut, unnumbered }: Instant,
+  since: string | undefined,
+  withFiles?: (row: Row) => void,
+): Promise<void> {
+  for (let page = await cut.next(since); page.length > 0; page = await cut.next(since))
+    for (const row of page) {
+      const { backup, files } = source.tableNamed(row.table);
+      if (backup === 'never') continue;
+      await archive.add(['row', row.table, row.id, row.version, macText(row)], row.content);
+      if (files !== 'none' && row.version > 0) withFiles?.(row);
+    }
+  for (const { id, envelope, body } of unnumbered)
+    await archive.add(['outbox', id, envelope.length], Buffer.concat([envelope, body]));
+}
+
+/** See `Instant.ranges`. */
+export async function writeJournal(archive: ArchiveWriter, instant: Instant, since?: Point['journal']) {
+  for await (const { path, at, bytes } of instant.ranges(since))
+    await archive.add(['range', path, at], bytes);
+}

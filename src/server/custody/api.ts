@@ -1,0 +1,96 @@
+/** The custody operations, which the operator's socket and the service `lockholm` share. */
+
+import { randomUUID } from 'node:crypto';
+import type { Path } from '../../base/aws/shapes/lockholm.ts';
+import { validationError } from '../../base/errors.ts';
+import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
+import type { CustodyApi } from '../services/lockholm/index.ts';
+import { withSetUp } from './api-set-up.ts';
+import { compareEncryption, toApiRating } from './compare.ts';
+import { SubjectError } from './report/found-subject.ts';
+import { packReport } from './report/packed.ts';
+import type { ReporterParts } from './report/parts.ts';
+import { type ExplainedPath, Reporter } from './report/reporter.ts';
+import { signPage } from './report/signed.ts';
+
+/** Subjects per page. Equivalent subjects of a page are evaluated only once. */
+export const PAGE = 200;
+/** Each cursor of a report is unique, so that a signed page continues only the one that it was requested after. */
+const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
+
+const OTHER_SET_UP = 'The set-up is a supposed one, and not the declared one.';
+
+export type SharedApi = Pick<
+  CustodyApi,
+  'AskCustody' | 'CompareEncryption' | 'ExplainCustody' | 'ReportCustody'
+>;
+
+/** `sources` are the view of a tenant, or those of the operator. */
+export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedApi {
+  const { tree, viewer: account } = sources;
+  const asked = (isStopped: boolean, given = reporter) => (isStopped ? given.whenStopped() : given);
+  return {
+    async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
+      const given = SetUp && new Reporter(await withSetUp(sources, SetUp));
+      const found = await asked(Stopped, given).supposing(WhatIf).ask(Who, Subject).catch(refuseUnknown);
+      return {
+        Subject: found.subject,
+        Actor: found.actor,
+        Stopped,
+        ...toApiRating(found),
+        Because: found.because,
+        Noticed: found.noticed,
+        Assumed: found.assumed,
+        Next: found.next,
+        After: found.after && toApiRating(found.after),
+        Way: found.way,
+        Steps: found.steps,
+        Proof: found.proof,
+        Notes: found.notes,
+        Warnings: found.warnings,
+        Caveats: found.caveats,
+        Supposed: [...(SetUp ? [OTHER_SET_UP] : []), ...found.supposed],
+        Diagrams: WithDiagrams ? await found.diagrams().catch(refuseUnknown) : undefined,
+      };
+    },
+
+    async CompareEncryption({ SetUp }) {
+      const comparison = await compareEncryption(SetUp ? await withSetUp(sources, SetUp) : sources).catch(
+        refuseUnknown,
+      );
+      const Supposed = [...(SetUp ? [OTHER_SET_UP] : []), ...comparison.Supposed];
+      return { ...comparison, Supposed, SetUp: SetUp ?? comparison.SetUp };
+    },
+
+    async ExplainCustody({ Subject, Actor, Question, Stopped = false }) {
+      const found = await asked(Stopped).explain(Subject, Actor, Question).catch(refuseUnknown);
+      return {
+        Subject: found.subject,
+        Stopped,
+        Cell: found.cell,
+        Answer: found.answer,
+        InFull: found.inFull,
+        Paths: found.paths.map(pathOf),
+        FromNextStart: found.fromNextStart?.map(pathOf),
+      };
+    },
+
+    async ReportCustody({ Subject, After, Stopped = false }) {
+      const after = After?.replace(CURSOR_NONCE, '');
+      const page = Subject === undefined ? asked(Stopped).page(after, PAGE) : asked(Stopped).about(Subject);
+      const { next: last, ...report } = await page.catch(refuseUnknown);
+      const next = last && `${randomUUID()}:${last}`;
+      const Report = JSON.stringify(packReport(report));
+      const scope = { account, subject: Subject, stopped: Stopped || undefined, after: After, next };
+      return { Report, Next: next, ...(report.validAt.checkpoint && (await signPage(tree, Report, scope))) };
+    },
+  };
+}
+
+const pathOf = ({ others, steps }: ExplainedPath): Path => ({ Others: others, Steps: steps });
+
+/** Rethrows an error, as a validation error if the subject does not exist or cannot be evaluated. */
+export function refuseUnknown(error: unknown): never {
+  const isRefused = error instanceof SubjectError || error instanceof TooManyWays;
+  throw isRefused ? validationError(error.message) : error;
+}

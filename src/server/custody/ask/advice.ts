@@ -1,0 +1,186 @@
+/**
+ * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each change is
+ * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
+ *
+ * If the data must move to keep out the provider or a government, the step is the first way that does so, as in the
+ * conclusion of compare.ts. A smaller move would have to be followed by that one anyway.
+ */
+
+import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { Judged } from '../../../custody/judge.ts';
+import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../../../custody/names.ts';
+import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
+import { isPresent } from '../collect/key-history.ts';
+import type { CollectedEvidence } from '../report/evidence.ts';
+import type { FoundSubject } from '../report/found-subject.ts';
+import { joinWords } from '../report/party-names.ts';
+import type { Rating } from '../report/report.ts';
+import type { FoundActors } from './find-actors.ts';
+import { Ladder, withFacts } from './ladder.ts';
+import { groupOfActor, isProviderOrGovernment, sameActorIn } from './main-parties.ts';
+import { ratingOf } from './rating.ts';
+import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, type Situation } from './remedies.ts';
+
+export interface Advice {
+  /** The change in the imperative, such as `revoke the grant`. */
+  readonly change: string;
+  readonly after: Rating;
+  /** In order. A command starts in lower case, and work by hand is a sentence. */
+  readonly steps: readonly string[];
+  /** The way to encrypt that the change leads to, if it needs a new key. */
+  readonly way: WayId | undefined;
+  /** Evaluates each advised remedy on its own. */
+  changes(): Promise<readonly Change[]>;
+}
+
+export interface Change {
+  readonly what: string;
+  readonly cuts: Cuts;
+  readonly after: Judged;
+}
+
+export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'ladder'> {
+  readonly collected: CollectedEvidence;
+  /** The present level of the most able of the actors. */
+  readonly level: Level;
+  collect(found: FoundSubject, cuts: Cuts): Promise<CollectedEvidence>;
+  /** Lets other calls run between two evaluations. */
+  pause(): Promise<unknown>;
+}
+
+interface Trial extends AdviceRequest {
+  /** Keyed by the steps that change the subject or its paths. */
+  readonly collectedAfter: Map<string, CollectedEvidence>;
+}
+
+/** Each cut costs one search of the graph. */
+const MAX_CUTS = 16;
+const MOVE_PROVIDERS_DATA =
+  'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
+
+/** Returns undefined if the actor is yours, or if no change raises its level. */
+export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
+  const { found, collected, level, actors, ladder } = asked;
+  if (level === 'no' || actors.some((actor) => groupOfActor(ladder.judged, actor) === 'yours'))
+    return undefined;
+  const request = { ...asked, collectedAfter: new Map([['', collected]]) };
+  // In a tenant's view, any path from another account leaves the answer unknown.
+  const cuts = await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
+  const inPlace = [...remediesInPlace(request), ...cuts];
+  // A key on this server is worse than the present one unless the provider has that one too.
+  const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
+  const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
+  const trials = [
+    { above: level, way: undefined },
+    ...levelsToExceed(asked).flatMap((above) => ways.map((way) => ({ above, way }))),
+  ];
+  for (const { above, way } of trials) {
+    const smallest = await smallestOf(
+      { ...request, level: above },
+      inPlace,
+      way ? [moveTo(way, request)] : [],
+    );
+    if (smallest === undefined) continue;
+    const { needed, after } = smallest;
+    const isProvidersDataLeft =
+      way &&
+      collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.because === KEPT_BY_PROVIDER);
+    return {
+      change: joinWords([...new Set(needed.map(({ what }) => what))]),
+      after,
+      steps: [...stepsOf(needed), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
+      way,
+      changes: () =>
+        Array.fromAsync(needed, async (remedy) => ({
+          what: remedy.what,
+          cuts: remedy.cuts ?? [],
+          after: (await ladderAfter(request, [remedy])).judged,
+        })),
+    };
+  }
+  return undefined;
+}
+
+/** A step that several remedies share is kept at its last place, where it serves them all. */
+const stepsOf = (remedies: readonly Remedy[]): readonly string[] =>
+  remedies.flatMap(({ steps }, index) =>
+    steps.filter((step) => !remedies.slice(index + 1).some((later) => later.steps.includes(step))),
+  );
+
+/** Returns the levels that a move should exceed, in the order in which they are tried. */
+function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Level[] {
+  return actors.every((actor) => isProviderOrGovernment(ladder.judged, actor)) && isYes(level)
+    ? ['not-known', level]
+    : [level];
+}
+
+/** Returns `move` and as few of `optional` as raise the level, or undefined if all of them together do not. */
+async function smallestOf(request: Trial, optional: readonly Remedy[], move: readonly Remedy[]) {
+  const raising = async (needed: readonly Remedy[]) => {
+    if (needed.length === 0) return undefined;
+    const ladder = await ladderAfter(request, needed);
+    const { standing } = ladder.placeWorst(request.actors.map((actor) => sameActorIn(ladder.judged, actor)));
+    return compareLevels(standing.level, request.level) > 0
+      ? { needed, after: ratingOf(standing) }
+      : undefined;
+  };
+  let best = await raising([...optional, ...move]);
+  if (best === undefined) return undefined;
+  for (const remedy of optional)
+    best = (await raising(best.needed.filter((other) => other !== remedy))) ?? best;
+  return best;
+}
+
+async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise<Ladder> {
+  const found = remedies.reduce(
+    (before, { changeSubject }) => changeSubject?.(before) ?? before,
+    request.found,
+  );
+  const cuts = remedies.flatMap((remedy) => remedy.cuts ?? []);
+  const name = remedies
+    .flatMap((remedy) => (remedy.cuts || remedy.changeSubject ? remedy.steps : []))
+    .join('\n');
+  const collected = request.collectedAfter.get(name) ?? (await request.collect(found, cuts));
+  request.collectedAfter.set(name, collected);
+  // Your own machine has no hosting company, even if the question supposes one for this server.
+  const supposed = found.supposed?.isOnOwnServer ? [] : request.supposed;
+  const { facts, factsInUse } = withFacts(collected, (all) =>
+    remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
+      ...all,
+      ...supposed,
+    ] as typeof all),
+  );
+  await request.pause();
+  return new Ladder(
+    { facts: { ...facts, facts: await collected.checkSoleHolders(facts.facts) }, factsInUse },
+    found.subject,
+  );
+}
+
+/** Cuts each path of the actor where it enters the owner's account, until none is left. */
+async function cutPaths(
+  { found, collected, actors, collect }: Trial,
+  others: readonly string[],
+): Promise<readonly Remedy[]> {
+  const parties = [ANYBODY, 'any account', ...others, ...actors.flatMap((actor) => actor.parties)];
+  const cuts: Permit[] = [];
+  for (let { paths } = collected; cuts.length < MAX_CUTS; { paths } = await collect(found, [...cuts])) {
+    const next = paths
+      .filter(({ party }) => parties.includes(party))
+      .filter(
+        ({ origin, steps }) => origin === XKS_PROVIDER || steps[0]?.from.split(':')[4] !== found.account,
+      )
+      .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
+      .find((permit) => isCuttable(permit, found.account) && !isCut(cuts, permit));
+    if (next === undefined) break;
+    cuts.push(next);
+  }
+  // Removing a statement moves those after it, so one command removes all of a policy.
+  const groups = Map.groupBy(cuts, ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`));
+  return [...groups.values()]
+    .flatMap(cutRemedy)
+    .toSorted((a, b) => Number(endsSessions(a)) - Number(endsSessions(b)));
+}
+
+const endsSessions = ({ cuts }: Remedy): boolean => cuts?.[0]?.kind === 'session';

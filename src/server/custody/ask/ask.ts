@@ -1,0 +1,83 @@
+/** Answers one question in at most 60 words: the level, the path, who would notice, and one next step. */
+
+import type { Step } from '../../../base/aws/shapes/lockholm.ts';
+import { type Actor, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { doubtOf } from '../../../custody/doubts.ts';
+import { TENANT } from '../../../custody/facts.ts';
+import { answerParagraphs, isSafe } from '../../../custody/levels.ts';
+import type { AccessPath } from '../collect/access-path.ts';
+import type { AccessPeriod } from '../collect/exposures.ts';
+import { capitalize } from '../report/party-names.ts';
+import type { Rating } from '../report/report.ts';
+import { pathSteps } from '../sentences.ts';
+import type { Advice } from './advice.ts';
+import { pathOf, type Standing } from './ladder.ts';
+import { groupOfActor, nameOfActor } from './main-parties.ts';
+import { ratingOf } from './rating.ts';
+import { noticeSentence, pathSentence } from './sentences.ts';
+
+export const MAX_WORDS = 60;
+
+export interface Answer extends Rating {
+  readonly because: string;
+  /** Empty if there is nothing to notice. */
+  readonly noticed: string;
+  /** The next step as a sentence or, if there is none, why not. Empty for most answers of "No". */
+  readonly next: string;
+  /** The answer after the next step. Absent if no step was found that raises the level. */
+  readonly after?: Rating;
+  /** The commands and the work by hand that make up the next step. */
+  readonly steps: readonly string[];
+  /** The steps of the path. Empty for "No" and "Not known". */
+  readonly proof: readonly Step[];
+}
+
+export function answerOf(standing: Standing, calls: readonly AccessPath[], advice?: Advice): Answer {
+  const path = ['no', 'not-known'].includes(standing.level) ? undefined : pathOf(standing);
+  const answer = {
+    ...ratingOf(standing),
+    because: pathSentence(standing, calls),
+    noticed: noticeSentence(standing, calls),
+    next: advice ? `${capitalize(advice.change)}.` : withoutAdvice(standing),
+    ...(advice && { after: advice.after }),
+    steps: advice?.steps ?? [],
+    proof: path ? pathSteps(path.step, calls) : [],
+  };
+  const text = answerParagraphs(
+    [answer.answer, answer.because, answer.noticed],
+    answer.next,
+    advice?.after.answer,
+  );
+  const isTooLong = text.join(' ').split(/\s+/).length > MAX_WORDS;
+  return advice && isTooLong ? { ...answer, next: 'Follow the listed steps.' } : answer;
+}
+
+function withoutAdvice({ level, through, judged, actor }: Standing): string {
+  if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
+  if (level === 'no')
+    return actor.kind === 'authority'
+      ? 'It could still ask the government of another country to order you.'
+      : '';
+  if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
+    return 'A disclosure cannot be undone.';
+  const isYou = (party: string) => judged.parties.kind(party) === TENANT;
+  if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
+    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody declare --law COUNTRY.';
+  const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
+  return doubt?.settle ?? 'No change would improve this while you use the data.';
+}
+
+/** For "No" and "Only through", returns until when the actor could read the server's memory, if it ever could. */
+export function inUseNotes(
+  actor: Actor,
+  { level, judged }: Standing,
+  periods: readonly AccessPeriod[],
+): readonly string[] {
+  const last = periods.findLast(({ partiesWithAccess }) =>
+    partiesWithAccess.some((party) => actor.parties.includes(party)),
+  );
+  if (last === undefined || !isSafe(level)) return [];
+  const until = last.to === undefined ? 'now' : toIsoTime(last.to);
+  return [`Until ${until}, ${nameOfActor(judged, actor)} could see any data that was in use on the server.`];
+}

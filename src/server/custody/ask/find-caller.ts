@@ -1,0 +1,58 @@
+/** Finds the account, issuer, user or role that a question names. find-actors.ts finds all other actors. */
+
+import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import { userOrRoleArn } from '../../platform/auth/caller-sets.ts';
+import { entityTable, idPrefixes } from '../../platform/auth/directory/entity.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import type { NamedCaller } from '../collect/question.ts';
+import type { Sources } from '../collect/sources.ts';
+import { isPerson, type Person, parsePerson } from '../person-name.ts';
+import { SubjectError } from '../report/found-subject.ts';
+import { isActorKind } from './find-actors.ts';
+
+/**
+ * Returns undefined if `who` is another kind of name. Rejects with SubjectError if the user or role does not exist,
+ * because a misspelled name must not yield "No".
+ */
+export async function findCaller(sources: Sources, who: string): Promise<NamedCaller | undefined> {
+  const { rows, viewer, declared } = sources;
+  if (who === 'any account') return { origin: ANY_ACCOUNT };
+  if (who === HIDDEN_ACCOUNT && viewer !== undefined) return { origin: who };
+  if (isActorKind(who)) return undefined;
+  const person = parsePerson(who);
+  // An account's id and name are one party, whichever of them a declaration uses.
+  if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
+  if (person === undefined) return findByName(sources, who);
+  const { account, principal } = person;
+  if (account === ANYBODY) return { origin: ANYBODY };
+  // A tenant cannot see the users and roles of another account, so the answer is for that whole account.
+  const isWhole =
+    principal === undefined || principal.startsWith('federated-user/') || (viewer ?? account) !== account;
+  if (account !== undefined && isWhole) return { origin: account };
+  const found = await Array.fromAsync(principalsCalled(rows, person));
+  if (found.length === 0) throw new SubjectError(`there is no ${who}`);
+  return onlyOne(who, found);
+}
+
+async function findByName({ rows }: Sources, who: string): Promise<NamedCaller | undefined> {
+  for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider']))
+    if (who === `issuer ${value.name}`) return { origin: who };
+  return onlyOne(
+    who,
+    (await listAccounts(rows)).flatMap(({ id, name }) => (name === who ? { origin: id } : [])),
+  );
+}
+
+async function* principalsCalled(rows: Sources['rows'], person: Person): AsyncGenerator<NamedCaller> {
+  const kind = person.principal?.startsWith('user/') ? 'user' : 'role';
+  for await (const { value } of scanAll(rows, entityTable(kind), idPrefixes[kind])) {
+    const origin = userOrRoleArn(value);
+    if (isPerson(person, origin)) yield { origin, holder: `${value.account}/${value.id}` };
+  }
+}
+
+function onlyOne(who: string, found: readonly NamedCaller[]): NamedCaller | undefined {
+  if (found.length <= 1) return found[0];
+  throw new SubjectError(`${who} is ambiguous. Name one of ${found.map(({ origin }) => origin).join(', ')}`);
+}

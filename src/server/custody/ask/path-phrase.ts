@@ -1,0 +1,168 @@
+/**
+ * Puts a proof into one phrase that follows "can": what is obtained, and in which machine or place. Every word comes
+ * from a step of the proof, so the phrase cannot describe a path that the facts do not have.
+ */
+
+import type { Step } from '../../../custody/explain.ts';
+import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
+import type { Judged } from '../../../custody/judge.ts';
+import { credentialName, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../../../custody/names.ts';
+import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
+import type { AccessPath, AccessStep } from '../collect/access-path.ts';
+
+export const factOf = <Name extends FactName>(step: Step, name: Name): FactOf<Name> | undefined =>
+  factsOfKind(step.facts, name)[0];
+
+export const allSteps = (step: Step): readonly Step[] => [step, ...step.because.flatMap(allSteps)];
+
+/** Returns the last step of a proof that does more than restate the question. */
+export function decidingStep(step: Step): Step {
+  const [premise] = step.because;
+  return premise && (step.rule === 0 || step.rule === rules.materialAllowsUse) ? decidingStep(premise) : step;
+}
+
+/** Returns the step that yields the first secret in a chain of wrapped keys. */
+function firstSecret(step: Step): Step {
+  const wrapping = step.rule === rules.lockedCopyRevealsSecret ? step.because[1] : undefined;
+  return wrapping ? firstSecret(wrapping) : step;
+}
+
+/** Returns the path through policies, if the deciding step is a call with the caller's own credentials. */
+export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | undefined {
+  const keeper = step.because[0] && factOf(step.because[0], 'keeper');
+  return step.rule === rules.credentialAllowsUse
+    ? calls.find(({ origin, party }) => credentialName(origin) === keeper?.secret && party === keeper.party)
+    : undefined;
+}
+
+export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPath[]): string {
+  const step = decidingStep(proof);
+  const call = ownCall(step, calls);
+  if (call !== undefined) return callPhrase(call);
+  const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
+  const where = processWords(judged, process);
+  const { place = '', secret } = factOf(step, 'stored') ?? {};
+  const [credential, wrapping] = step.because.map(firstSecret);
+  switch (step.rule) {
+    case rules.memoryRevealsSecret:
+      return `copy the key from ${memoryWords(judged, process)}`;
+    case rules.clearCopyRevealsSecret:
+      return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeWords(place)}`;
+    case rules.lockedCopyRevealsSecret:
+      return `take the key from ${placeWords(place)}, and open it with ${secretWords(judged, wrapping, place)}`;
+    case rules.wrappingRevealsMaterial:
+      return `export the key through ${where}, with ${secretWords(judged, credential)}`;
+    case rules.credentialAllowsUse: {
+      // A credential is named only if it was found in a file, because moving that file ends the path.
+      if (credential && factOf(credential, 'stored'))
+        return `use the key through ${where}, with ${secretWords(judged, credential)}`;
+      const entered = credential && factOf(credential, 'mem');
+      return `use the key through ${processWords(judged, entered?.process ?? process)}`;
+    }
+    case rules.processAllowsUse:
+      return `use the key inside ${where}`;
+    case rules.approvalAllowsUse:
+      return 'have the server decrypt it';
+    case rules.processSeesPlaintext:
+      return `see the data pass through ${where}`;
+    case rules.controlsNextStart:
+      return `change the software of ${where}, and ${factOf(step, 'mem') ? 'take the key' : 'read the data'} at the next start`;
+    case rules.orderDisclosedContent:
+      return `read the content that was disclosed under order ${factOf(step, 'disclosed')?.order}`;
+    default:
+      return 'use a copy of the key that is outside this server';
+  }
+}
+
+/** Names the first permit, and the last one if there are several steps. `--why` has all of them. */
+function callPhrase({ steps, isCertain }: AccessPath): string {
+  const [first, last] = [steps[0], steps.at(-1)];
+  if (first === undefined || last === undefined) return 'read it, because the server runs with --dev';
+  const through = ({ permits: [permit] }: AccessStep) => {
+    if (permit === undefined) return '';
+    if (permit.kind === 'sharing') return ' through the shared snapshot';
+    const id = permit.id.includes(' ') ? 'a statement' : `statement ${permit.id}`;
+    return permit.position === undefined
+      ? ` through its ${permit.kind}`
+      : ` through ${id} of the ${permit.kind}`;
+  };
+  const role = steps.findLast(({ effect }) => effect === 'becomes' || effect === 'account');
+  const read = last.effect === 'resource' ? 'give itself access' : 'read it';
+  const phrase = `${role && role !== last ? `act as ${role.to}, and ` : ''}${read}${through(last)}`;
+  return isCertain ? phrase : `possibly ${phrase}`;
+}
+
+const isYours = ({ world, parties }: Judged, host: string | undefined): boolean =>
+  [...world.each('root'), ...world.each('provider')]
+    .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
+    .every(({ party }) => parties.owner(party) === TENANT);
+
+function processWords(judged: Judged, process: string): string {
+  const all = judged.world.each('proc');
+  const { role, host } = all.find((each) => each.process === process) ?? {};
+  if (role === 'network') return 'the network, where calls are not encrypted';
+  const isServer = all.some((each) => each.role === 'front' && each.host === host);
+  const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
+  const machine = isServer ? server : (other ?? server);
+  return role === 'hsm' ? `the HSMs on ${machine}` : machine;
+}
+
+function memoryWords(judged: Judged, process: string): string {
+  const where = processWords(judged, process);
+  return where.endsWith('server') && !where.startsWith('the')
+    ? `${where}’s memory`
+    : `the memory of ${where}`;
+}
+
+/** Whether HSMs on your own machine are the only processes that have the key. */
+export function isInYourHsms(judged: Judged): boolean {
+  const { world, materials } = judged;
+  const holders = world
+    .each('mem')
+    .flatMap(({ process, secret }) => (materials.includes(secret) ? process : []));
+  const processes = world.each('proc').filter(({ process }) => holders.includes(process));
+  return processes.length > 0 && processes.every(({ role, host }) => role === 'hsm' && isYours(judged, host));
+}
+
+/** The key is the part of a secret's name before its colon: docs/reference/custody.md, "Names". */
+const secrets = new Map([
+  ['seal', 'the seal'],
+  ['domain-key', 'the domain key'],
+  ['session-key', 'the key that signs sessions'],
+  ['credential', 'an access key'],
+  ['command', 'the lockholm command'],
+  ['unlock', 'the unlock code'],
+  ['storage-key', 'the storage key'],
+  ['hsm-administrator', 'an HSM password'],
+  ['crypto-user', 'an HSM password'],
+  ['kmsuser', 'the key store’s password'],
+  ['device-pin', 'the device’s PIN'],
+  ['volume-host-key', 'the volume host’s key'],
+]);
+
+/** Names the secret that a step yields, and its source. `near` is a place that the phrase has already named. */
+function secretWords(judged: Judged, step: Step | undefined, near?: string): string {
+  const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
+  const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
+  const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
+  if (stored) return stored.place === near ? `${name} beside it` : `${name} from ${placeWords(stored.place)}`;
+  return mem ? `${name} from ${memoryWords(judged, mem.process)}` : name;
+}
+
+const places: readonly (readonly [prefix: string, words: string])[] = [
+  ['data-folder', 'the data folder'],
+  ['database', 'the database'],
+  ['seal-service', 'the machine that opens it'],
+  ['seal', 'the seal’s file'],
+  ['settings-file', 'a file of the server’s settings'],
+  [SECRETS_FOLDER, 'the saved secrets of the HSMs'],
+  [SECRETS_COPY, 'a copy of the HSMs’ secrets'],
+  ['recovery-key-file:', 'the file of the recovery key'],
+  ['hsm-backup:', 'a backup of the HSMs'],
+  ['hsm:', 'the files of the HSMs'],
+  ['backup', 'a backup'],
+  ['volumes:', 'the files of the volumes'],
+];
+
+export const placeWords = (place: string): string =>
+  places.find(([prefix]) => place.startsWith(prefix))?.[1] ?? place.replace(/^device:/, 'the device ');

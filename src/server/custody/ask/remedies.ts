@@ -1,0 +1,319 @@
+/** The table of remedies: the steps of each, and what they change. advice.ts chooses among them. */
+
+import { quoteForShell } from '../../../base/text/printable.ts';
+import { assumed, withBasis } from '../../../custody/basis.ts';
+import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
+import {
+  COMMAND,
+  credentialName,
+  FRONT,
+  REPLACED_DATA,
+  SECRETS_FOLDER,
+  SESSION_KEY,
+} from '../../../custody/names.ts';
+import { isOnYourMachine } from '../../../custody/set-up-words.ts';
+import type { Cuts, Permit } from '../collect/access-path.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { KeyHistory } from '../collect/key-history.ts';
+import type { Credentials, Machine } from '../collect/sources.ts';
+import { trackedSecrets } from '../inventory.ts';
+import { soleHolderAdvice } from '../report/assumptions.ts';
+import type { FoundSubject } from '../report/found-subject.ts';
+import { TAKE_RECOVERY_FOLDER } from '../seal-steps.ts';
+import { type Audience, describeWay, hsmPlace } from '../way-words.ts';
+import { type Way, wayNamed, ways } from '../ways.ts';
+import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
+import { closeSeal } from './seal-remedy.ts';
+
+export interface Remedy {
+  readonly what: string;
+  /** Words in capitals are for the reader to fill in. */
+  readonly steps: readonly string[];
+  readonly cuts?: Cuts;
+  readonly changeSubject?: (found: FoundSubject) => FoundSubject;
+  readonly changeFacts?: (facts: readonly Fact[]) => readonly Fact[];
+}
+
+export interface Situation {
+  readonly found: FoundSubject;
+  readonly collected: Collected;
+  /** The active access keys of the subject's account. */
+  readonly credentials: readonly Credentials[];
+  readonly machine: Machine;
+  readonly audience: Audience;
+}
+
+const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
+
+/** Tenants choose names and Sids, so every value in a command is quoted. */
+const sh = (text: TemplateStringsArray, ...values: readonly (string | readonly string[])[]): string =>
+  String.raw(text, ...values.map((value) => [value].flat().map(quoteForShell).join(' ')));
+
+const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
+  facts.filter((fact) => !isGone(fact));
+
+/** Whether the owner of the account can remove the permit. A bucket's ARN has no account. */
+export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
+  kind !== 'identity policy' &&
+  (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
+
+/** Returns the remedy that removes permits of one kind from one resource. */
+export function cutRemedy(cuts: Cuts): readonly Remedy[] {
+  if (cuts[0] === undefined) return [];
+  const { kind, on } = cuts[0];
+  const ids = cuts.map(({ id }) => id);
+  const region = on.split(':')[3] ?? '';
+  if (kind === 'session')
+    return [{ what: trackedSecrets['session-key'].endedBy, steps: [REVOKE_SESSIONS], cuts }];
+  if (kind === 'access key') return [{ what: 'deactivate its access key', steps: ids.map(deactivate), cuts }];
+  if (kind === 'sharing') {
+    const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
+    return [
+      {
+        what: 'stop sharing the snapshot',
+        steps: [`${sh`aws ec2 modify-snapshot-attribute --region ${region}`} ${change}`],
+        cuts,
+      },
+    ];
+  }
+  if (kind === 'grant')
+    return [
+      {
+        what: 'revoke the grant',
+        steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
+        cuts,
+      },
+    ];
+  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  return [
+    {
+      what: `remove statement ${ids.join(', ')} from the ${kind}`,
+      steps: [sh`lockholm policy remove-statement ${on} ${names}`],
+      cuts,
+    },
+  ];
+}
+
+const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
+
+/** Returns the remedies that keep the present keys. The costliest is first, because unneeded ones are dropped in order. */
+export function remediesInPlace(situation: Situation): readonly Remedy[] {
+  const { found, collected, credentials } = situation;
+  const { facts } = collected.facts;
+  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remedy[] => {
+    const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
+    return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
+  };
+  const byOperator = [moveCredentials(situation), closeSeal(situation.machine, facts), ...turnOnTls(facts)];
+  return [
+    ...removeCopies(situation),
+    ...(situation.audience.needsOperator ? byOperator.map(leaveToOperator) : byOperator),
+    ...moveSavedSecrets(situation),
+    ...declareSoleHolder(facts),
+    ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
+      sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
+      'Give every application a new access key.',
+      ...credentials.map(({ accessKeyId }) => deactivate(accessKeyId)),
+    ]),
+    ...ifExposed(SESSION_KEY, trackedSecrets['session-key'].endedBy, [REVOKE_SESSIONS]),
+  ];
+}
+
+const leaveToOperator = (remedy: Remedy): Remedy => ({
+  ...remedy,
+  steps: remedy.steps.map((step) =>
+    /^[A-Z]/.test(step)
+      ? `Ask the operator to ${step.charAt(0).toLowerCase()}${step.slice(1)}`
+      : `Ask the operator to run: ${step}`,
+  ),
+});
+
+const USE_MOVED_CREDENTIALS =
+  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file. A copy on the machine, such as in ~/.aws, undoes this step.';
+
+const moveCredentials = ({ machine }: Situation): Remedy => ({
+  what: 'move the credentials file off the machine',
+  steps: [
+    ...(machine.accessKeysInFolder.length > 0
+      ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/', USE_MOVED_CREDENTIALS]
+      : []),
+    ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
+  ],
+  changeFacts: without(
+    (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+  ),
+});
+
+function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
+  if (factsOfKind(facts, 'tls').some(({ process }) => process === FRONT)) return [];
+  return [
+    {
+      what: 'turn on HTTPS',
+      steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
+      changeFacts: (all) => [...all, ...withBasis(assumed('the question'), { fact: 'tls', process: FRONT })],
+    },
+  ];
+}
+
+function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
+  const saved = holdings
+    .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
+    .filter(({ to }) => to === undefined);
+  const commands = saved.flatMap(({ removal }) => removal ?? []);
+  if (saved.length === 0 || commands.length < saved.length) return [];
+  return [
+    {
+      what: 'move the secrets of the HSMs off the machine',
+      steps: [
+        'Keep two copies of the unlock code and the password elsewhere, then erase their files (by default in ~/lockholm-secrets).',
+        ...new Set(commands),
+      ],
+      changeFacts: without(
+        (fact) =>
+          fact.fact === 'reader' && fact.party === 'thief-of-disk' && fact.place.startsWith(SECRETS_FOLDER),
+      ),
+    },
+  ];
+}
+
+/** Removes the copies of objects under their earlier keys, and those of deleted key material. */
+function removeCopies({ found, collected }: Situation): readonly Remedy[] {
+  const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
+  if (deleted.length === 0 && !found.earlier?.length) return [];
+  const keys = found.keys.filter(({ materials }) => materials.every(({ id }) => deleted.includes(id)));
+  const isRestored = (fact: Fact) =>
+    fact.fact === 'accepts' &&
+    fact.credential === COMMAND &&
+    keys.some(({ nameInFacts }) => nameInFacts === fact.key);
+  return [
+    {
+      what: 'remove the earlier copies',
+      steps: [...(found.earlier?.length ? ERASE_OBJECTS : []), ...replaceBackups(collected)],
+      changeSubject: (subject) => ({
+        ...subject,
+        earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
+      }),
+      changeFacts: without(
+        (fact) => isRestored(fact) || (fact.fact === 'stored' && deleted.includes(fact.secret)),
+      ),
+    },
+  ];
+}
+
+const ERASE_OBJECTS = [
+  'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
+  'lockholm admin storage erase',
+];
+
+const ERASE_BUCKET = [
+  'lockholm seal rotate',
+  'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
+];
+
+const OUTLAST_HISTORY = [
+  'lockholm custody declare --database-days DAYS',
+  'Wait for that many days, after which the database and its backups must keep no deleted row.',
+];
+
+/** A new backup comes first, so that the data is never without one. */
+function replaceBackups({ backups: groups }: Collected): readonly string[] {
+  const all = groups.flatMap((group) => group.backups);
+  const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
+  const history = [
+    ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
+    ...(all.some(({ id }) => id === REPLACED_DATA)
+      ? ['Erase the folder "replaced" in the data folder.']
+      : []),
+  ];
+  const lone = backups.filter(({ kind }) => kind !== 'repository');
+  if (backups.length === 0) return history;
+  return [
+    ...history,
+    lone.length < backups.length ? 'lockholm backup prune --now' : 'lockholm backup create NEW_FOLDER',
+    ...lone.flatMap(({ id, where }) =>
+      where === 'moved'
+        ? [`Destroy every copy of backup ${id}.`, sh`lockholm backup delete ${id} --gone`]
+        : sh`lockholm backup delete ${id} --yes`,
+    ),
+    ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
+  ];
+}
+
+function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
+  const held = factsOfKind(facts, 'sole').map(({ material }) => material);
+  const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
+    from === 'outside' && !held.includes(material) ? material : [],
+  );
+  if (materials.length === 0) return [];
+  return [
+    {
+      what: 'make sure that you have the only copy of the key',
+      steps: materials.map((material) => soleHolderAdvice(material, tenantsIn(facts)[0])),
+      changeFacts: heldByTenant(materials),
+    },
+  ];
+}
+
+/** Replaces the subject's keys by one that is created now. Its bucket, the parties and their past stay as they are. */
+const underNewKey =
+  (at: string, way: Way) =>
+  (found: FoundSubject): FoundSubject => {
+    const key: KeyHistory = {
+      nameInFacts: NEW_KEY,
+      account: found.account,
+      isSupposed: true,
+      materials: [way.material(found.account, Date.parse(at))],
+    };
+    const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
+    const disk = found.disk && { ...found.disk, supposed: 'replaced' as const };
+    const supposed = found.supposed?.isOnOwnServer ? { isOnOwnServer: true } : way.supposed;
+    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
+  };
+
+const moveData = ({ found: { kind, name, disk }, collected }: Situation): readonly string[] =>
+  disk
+    ? [
+        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy. Attach them only while they are needed.',
+        'Delete the earlier volumes and snapshots.',
+        ...replaceBackups(collected),
+      ]
+    : [
+        kind === 'bucket' || kind === 'object'
+          ? sh`lockholm key rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
+          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
+        ...ERASE_OBJECTS,
+        ...replaceBackups(collected),
+      ];
+
+const MOVE_TO_OWN_SERVER = 'Copy the data to that server, and delete it here.';
+
+/** The words for a move of existing data, and for the choice of a way before there is any. */
+const movesFor = (audience: Audience) => ({
+  'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
+  'own-hsms': [
+    `encrypt the data again under a key in HSMs on ${hsmPlace(audience)}`,
+    `use a key in HSMs on ${hsmPlace(audience)}`,
+  ] as const,
+  'own-server': isOnYourMachine(audience.setUp)
+    ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
+    : ([
+        'run Lockholm on your own machine, and move the data there',
+        'run Lockholm on your own machine, in front of the provider’s bucket',
+      ] as const),
+});
+
+const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
+
+/** Returns the remedy that encrypts the data again in another way. */
+export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remedy {
+  const isNew = wayNamed(situation.found.name) !== undefined;
+  const copying =
+    id === 'own-server'
+      ? [MOVE_TO_OWN_SERVER, ...ERASE_OBJECTS, ...replaceBackups(situation.collected)]
+      : moveData(situation);
+  return {
+    what: movesFor(situation.audience)[id][isNew ? 1 : 0],
+    steps: [...describeWay(id, situation.audience).steps, ...(isNew ? [] : copying)],
+    changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
+  };
+}

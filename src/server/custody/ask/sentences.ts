@@ -1,0 +1,126 @@
+/** The two sentences after the level of an answer: the path, and who would notice. */
+
+import type { Actor } from '../../../custody/actors.ts';
+import { doubtOf } from '../../../custody/doubts.ts';
+import type { Step } from '../../../custody/explain.ts';
+import type { Judged } from '../../../custody/judge.ts';
+import { isYes, levelOf } from '../../../custody/levels.ts';
+import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
+import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
+import type { AccessPath } from '../collect/access-path.ts';
+import { ONLY_IN_LOG } from '../report/checkpoint.ts';
+import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../report/party-names.ts';
+import { pathOf, type Standing } from './ladder.ts';
+import { groupOfActor, groupOfParty, memberName, nameOfActor } from './main-parties.ts';
+import {
+  allSteps,
+  decidingStep,
+  factOf,
+  isInYourHsms,
+  ownCall,
+  pathPhrase,
+  placeWords,
+} from './path-phrase.ts';
+import { hasCiphertext, isUnseen, whomWords } from './rating.ts';
+
+const MAX_NAMES = 1;
+
+/** Explains a standing. `calls` are the paths through policies and grants. */
+export function pathSentence(standing: Standing, calls: readonly AccessPath[]): string {
+  const { level, through, judged, actor, cells } = standing;
+  const name = capitalize(nameOfActor(judged, actor));
+  if (level === 'no') return reasonForNo(standing, name);
+  if (level === 'not-known') return reasonForDoubt(standing, calls);
+  if (through === 'order') return `${name} would have to order you. Nobody else under its law can read it.`;
+  const path = pathOf(standing);
+  if (path === undefined || (through === 'reconnect' && !isYes(levelOf(cells))))
+    return `${name} cannot read it now, but that may change when you reconnect the key.`;
+  const can = `${agentWords(judged, actor, path.step)} ${pathPhrase(judged, path.step, calls)}`;
+  if (through === 'reconnect') return `Once you reconnect the key, ${can.replace('use the key', 'use it')}.`;
+  if (level === 'only-through') {
+    const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
+    return place === undefined
+      ? `${capitalize(can)}, but not without ${whomWords(standing)}.`
+      : `${name} can get a locked copy of the key from ${placeWords(place)}, but cannot open it alone.`;
+  }
+  const isThroughServer =
+    decidingStep(path.step).rule === rules.credentialAllowsUse && can.endsWith(' server');
+  return level === 'for-now' && isThroughServer && isInYourHsms(judged)
+    ? `The key stays in your HSMs, but ${can.replace('use the key', 'use it')}, until you disconnect them.`
+    : `${capitalize(can)}.`;
+}
+
+/** Returns the subject of the sentence with its "can": the members that the proof needs, or who orders them. */
+function agentWords(judged: Judged, actor: Actor, proof: Step): string {
+  const members = allSteps(proof)
+    .flatMap((step) => step.members)
+    .filter((party) => actor.parties.includes(party));
+  const name = nameOfActor(judged, actor);
+  if (members.length === 0) return `${actor.kind === 'strangers' ? ANYBODY : name} can`;
+  if (actor.kind === 'authority')
+    return `${name} can order ${memberWords(judged, members)}${assumedLawWords(judged, actor, members)} to`;
+  return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
+}
+
+/** Marks an order that reaches its members only because a party without a declared law is under every law. */
+function assumedLawWords({ world }: Judged, government: Actor, members: readonly string[]): string {
+  const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
+  return government.id === UNDECLARED_AUTHORITY || members.every(hasLaw) ? '' : ' (law not declared)';
+}
+
+const memberWords = (judged: Judged, members: readonly string[]): string =>
+  namesOf([...new Set(members.map((party) => memberName(judged, party)))], MAX_NAMES);
+
+function reasonForNo(standing: Standing, name: string): string {
+  const { judged, actor } = standing;
+  const suppliers = actor.parties.filter((party) => groupOfParty(judged, party) === 'provider');
+  if (actor.kind === 'authority')
+    return hasCiphertext(standing)
+      ? `${name} can order ${memberWords(judged, suppliers)}, but gets only encrypted data.`
+      : `${name} can order nobody who has the key or can use it.`;
+  if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
+  const needsBackup = actor.kind === 'thief-of-backup' || actor.kind === 'backup-provider';
+  if (needsBackup && !judged.world.each('place').some(({ kind }) => kind === 'backup'))
+    return 'No backup is on record. Backups that were made by other means are not tracked.';
+  return `${name} can neither get the key nor have it used.`;
+}
+
+function reasonForDoubt({ judged, actor }: Standing, calls: readonly AccessPath[]): string {
+  // A tenant cannot see to which account the users and roles in its policies belong.
+  const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
+  if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
+    return `Your policies admit ${hidden}. Only the operator’s report can say whether that includes ${partyWords(actor.id)}.`;
+  const { party = ANYBODY, because = 'may have the key' } = doubtOf(judged, actor.parties) ?? {};
+  const name = nameOfActor(judged, actor);
+  if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
+  const member = memberWords(judged, [party]);
+  return actor.kind === 'authority'
+    ? `${capitalize(name)} can order ${member}, who ${because}.`
+    : `${capitalize(member)} ${because}.`;
+}
+
+/** Returns '' if the actor cannot read the data without you, or is one of your own parties. */
+export function noticeSentence(standing: Standing, calls: readonly AccessPath[]): string {
+  const { level, judged, actor, cells, by, from } = standing;
+  if (groupOfActor(judged, actor) === 'yours') return '';
+  const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
+  if (level === 'only-through')
+    return seenBy === 'nobody' && whomWords(standing) !== 'you'
+      ? 'If they helped, you would not notice.'
+      : '';
+  const proof = isYes(level) ? pathOf(standing)?.step : undefined;
+  if (proof === undefined) return '';
+  const step = decidingStep(proof);
+  if (step.rule === rules.orderDisclosedContent) return 'You have had notice of that order.';
+  const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
+  if (disclosed)
+    return `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`;
+  // A log shows the credential that was used, and not who used it.
+  const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
+  if (step.rule === rules.credentialAllowsUse && isBorrowed)
+    return 'You could not tell its calls from yours.';
+  if (isUnseen(standing)) return 'You would not notice.';
+  // HSMs log hourly counts, so only the server's log has each call.
+  if (seenBy !== 'the tenant independently') return ONLY_IN_LOG;
+  return ownCall(step, calls) ? 'Your log would show it.' : 'Your log would show that the key was used.';
+}

@@ -1,0 +1,80 @@
+/** How a caller gets to a key or bucket through the API, as data for answers, advice and pictures. */
+
+/** A permit allows a step. Removing it is the smallest change that could end the step. */
+export interface Permit {
+  readonly kind:
+    | 'key policy'
+    | 'bucket policy'
+    | 'trust policy'
+    | 'identity policy'
+    | 'sharing'
+    | 'grant'
+    | 'session'
+    | 'access key';
+  /** The ARN of the key, bucket, role or user that has it. */
+  readonly on: string;
+  /** The statement's Sid or position, the grant's id, or the access key id. */
+  readonly id: string;
+  /** The statement's zero-based position in its policy. */
+  readonly position?: number;
+  /** The ARN of a managed identity policy, or `NAME of role/ROLE` for an inline one. */
+  readonly policy?: string;
+}
+
+export interface AccessStep {
+  /** `anybody`, `any account`, `issuer HOST`, or the ARN of an account's root, a user or a role. */
+  readonly from: string;
+  /** The same, or in the last step the ARN of the key or bucket. */
+  readonly to: string;
+  /** Such as `sts:AssumeRole`. Empty if no call is needed, as for an account and its own roles. */
+  readonly action: string;
+  /** See `Effects` in server/platform/service/effects.ts. */
+  readonly effect: 'reads' | 'becomes' | 'resource' | 'account';
+  /** The resource's own permit comes first. Empty if ownership is enough. */
+  readonly permits: readonly Permit[];
+  /** The conditions of the step: `if ...` or `unless ...`. */
+  readonly conditions: readonly string[];
+  /** False if the step has a condition, or needs a change of permissions. */
+  readonly isCertain: boolean;
+}
+
+/** The shortest path of one party, or a certain one if there is any. */
+export interface AccessPath {
+  /** The party in the facts. Every actor has the paths of `anybody`. */
+  readonly party: string;
+  /** An account id, `issuer HOST`, `*` for any account, or `anybody`. */
+  readonly origin: string;
+  /** Empty under `--dev`, where no permission is needed. */
+  readonly steps: readonly AccessStep[];
+  readonly isCertain: boolean;
+}
+
+/**
+ * Permits to treat as removed. `collector.collect(question, cuts)` returns the facts and `paths` that would remain.
+ */
+export type Cuts = readonly Permit[];
+
+export const isCut = (cuts: Cuts, { kind, on, id, position, policy }: Permit): boolean =>
+  cuts.some(
+    (cut) =>
+      cut.kind === kind &&
+      cut.on === on &&
+      cut.id === id &&
+      cut.position === position &&
+      cut.policy === policy,
+  );
+
+/** Describes a step in one sentence. */
+export function stepSentence({ from, to, action, effect, permits, conditions }: AccessStep): string {
+  const gain = { reads: 'read', becomes: 'act as', resource: 'give itself access to', account: 'take over' };
+  const by = permits.map(permitWords).join(' and ');
+  const parts = [`${from} can ${gain[effect]} ${to}${action && ` with ${action}`}`, by && `through ${by}`];
+  return `${[...parts, ...conditions].filter((part) => part !== '').join(', ')}.`;
+}
+
+const permitWords = ({ kind, id, position, policy }: Permit): string =>
+  kind === 'sharing'
+    ? `its sharing with account ${id}`
+    : position === undefined
+      ? `${kind} ${id}`
+      : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;

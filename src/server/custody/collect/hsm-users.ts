@@ -1,0 +1,40 @@
+/** The tenant's people in a cluster: its administrators, and the users of its keys. */
+import { enforced, withBasis } from '../../../custody/basis.ts';
+import type { Fact, PartyKind } from '../../../custody/facts.ts';
+import { administratorName, cryptoUserName, unlockName } from '../../../custody/names.ts';
+import { type People, tenantPartyFacts } from './people.ts';
+
+export interface HsmUsers {
+  /** Facts about the users and the secrets that they keep. */
+  readonly facts: readonly Fact[];
+  /** The parties that can connect to the HSMs. */
+  readonly parties: readonly string[];
+  /**
+   * The credentials that allow use of the key. An administrator's does, since it can reset a crypto user's password.
+   */
+  readonly credentials: readonly string[];
+}
+
+/**
+ * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later imported
+ * elsewhere. The keys of a custom key store are never shared with crypto users.
+ */
+export function hsmUsers(people: People, tenant: string, cluster: string, direct: boolean): HsmUsers {
+  const kinds: readonly (readonly [PartyKind, ...string[]])[] = [
+    ['hsm-administrator', unlockName(cluster), administratorName(cluster)],
+    ['crypto-user', cryptoUserName(cluster)],
+  ];
+  return {
+    facts: kinds.flatMap(([kind, ...secrets]) => [
+      ...tenantPartyFacts(people, kind),
+      ...[tenant, ...people.of(kind)].flatMap((party) =>
+        withBasis(
+          enforced('the HSMs, which know their users', cluster),
+          ...secrets.map((secret) => ({ fact: 'keeper', party, secret }) as const),
+        ),
+      ),
+    ]),
+    parties: [tenant, ...kinds.flatMap(([kind]) => people.of(kind))],
+    credentials: [administratorName(cluster), ...(direct ? [cryptoUserName(cluster)] : [])],
+  };
+}

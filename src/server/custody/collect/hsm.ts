@@ -1,0 +1,399 @@
+/**
+ * Facts about the HSM clusters that hold a material. Storage keys and backups are encrypted under the unlock code,
+ * which the tenant's administrator created at activation. In unattended mode, the host's seal opens them too.
+ */
+
+import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
+import type { Doubt } from '../../../custody/doubts.ts';
+import { CLEAR, type Fact, type FactWithoutBasis } from '../../../custody/facts.ts';
+import {
+  ANYBODY,
+  administratorName,
+  deviceName,
+  devicePinName,
+  FRONT,
+  hsmBackupName,
+  hsmName,
+  hsmStoreName,
+  kmsUserName,
+  OWN_MACHINE,
+  recoveryKeyName,
+  SEAL,
+  SECRETS_COPY,
+  SECRETS_FOLDER,
+  sealAtName,
+  sealPlaceAt,
+  storageKeyName,
+  unlockName,
+} from '../../../custody/names.ts';
+import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
+import type { HsmBackup, HsmCluster, HsmMember, HsmSharing, SavedSecrets } from './hsm-facts.ts';
+import { type HsmUsers, hsmUsers } from './hsm-users.ts';
+import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import { buildFacts, type People } from './people.ts';
+import type { Machine } from './sources.ts';
+import { claimFacts, supposedPastHosting } from './tenant-machines.ts';
+import { KEPT_COPY } from './thief.ts';
+
+export interface ClusterWithMaterial {
+  readonly key: KeyHistory;
+  readonly material: MaterialHistory;
+  readonly cluster: HsmCluster;
+}
+/** Whether the material is extractable, and was in an HSM whose exports may not all be on record. */
+export const mayHaveUnknownExports = (
+  holdings: readonly ClusterWithMaterial[],
+  { id }: MaterialHistory,
+): boolean =>
+  holdings.some(
+    ({ material, cluster }) => material.id === id && cluster.extractable && cluster.mayHaveUnknownExports,
+  );
+
+/** Returns the machines that count as those of the key's owner, because it added them. */
+export const claimsOf = ({ key, cluster: { claimed = [] } }: ClusterWithMaterial) =>
+  claimed.filter(({ account }) => account === key.account);
+
+interface HsmContext {
+  readonly accessPeriods: readonly AccessPeriod[];
+  readonly people: People;
+  readonly machine: Machine;
+  readonly tenant: string;
+  /** Finds the party of another account: see callers.ts. */
+  readonly callers: {
+    doubtFacts(origin: string, doubt: Doubt): readonly Fact[];
+    holderFacts(origin: string, secret: string): readonly FactWithoutBasis[];
+  };
+}
+
+/** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
+export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
+  const { cluster } = holding;
+  const supposed = withBasis(
+    assumed('the question'),
+    ...(cluster.isOnOwnMachine ? (['root', 'provider'] as const) : []).map((fact) => ({
+      fact,
+      party: given.tenant,
+      host: OWN_MACHINE,
+    })),
+  );
+  const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
+  const hosting = supposedPastHosting(
+    given.people.with(supposed),
+    given.machine.host,
+    cluster,
+    claimsOf(holding),
+  );
+  const context = {
+    ...given,
+    people: given.people.with([...supposed, ...claimed]),
+    // A claim counts only if it is older than the family's HSMs on that machine, so it covers all of their past.
+    accessPeriods: given.accessPeriods.map((period) => ({
+      ...period,
+      people: period.people.with([...past, ...hosting]),
+    })),
+  };
+  return [
+    ...supposed,
+    ...claimed,
+    ...hosting.filter(({ fact }) => fact === 'party'),
+    ...usersOf(context, holding).facts,
+    ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
+      fact: 'extractable',
+      process: FRONT,
+      material: holding.material.id,
+      answer: 'no',
+    }),
+    ...(cluster.store?.isConnected || cluster.store?.canConnect
+      ? withBasis(enforced('the front, which relays the calls of KMS to the HSMs', context.machine.host), {
+          fact: 'passes',
+          process: FRONT,
+          key: holding.key.nameInFacts,
+        })
+      : []),
+    ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
+    ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
+    ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context, holding, sharing)),
+    ...deviceFacts(context, holding),
+    ...openedFacts(context, holding),
+    ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
+  ];
+}
+
+const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMaterial): HsmUsers =>
+  hsmUsers(people, tenant, cluster.id, key.name === undefined || cluster.extractable);
+
+/**
+ * A token in software claims the same as one in hardware, so a device is treated as files on the machine of the HSMs,
+ * encrypted under a PIN that can be guessed unless it is declared strong. The PIN bypasses the HSMs and their users.
+ */
+function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMaterial): readonly Fact[] {
+  if (cluster.device === undefined || cluster.device.isErased) return [];
+  const { people, machine, tenant } = context;
+  const [place, secret] = [deviceName(cluster.device.name), devicePinName(cluster.device.name)];
+  const host = hostOf(context, cluster.device.host);
+  const isHere = host === machine.host;
+  const administrators = [tenant, ...people.of('hsm-administrator')];
+  return [
+    ...withBasis(
+      assumed('the device may be software, with its files on the machine of the HSMs'),
+      { fact: 'place', place, kind: 'hsm', host },
+      { fact: 'stored', secret: material.id, place, under: secret },
+      { fact: 'passphrase', secret },
+    ),
+    ...readers(context, place, isHere, administrators),
+    ...withBasis(
+      assumed('whoever set up the device or entered its PIN still knows it'),
+      ...[...administrators, ...partiesAtDevice(context, host)].map(
+        (party): FactWithoutBasis => ({ fact: 'keeper', party, secret }),
+      ),
+    ),
+  ];
+}
+
+/**
+ * The server cannot know which secrets accompany a shared backup. Once two accounts have the keys, neither's report
+ * follows what the other does with them, so no answer is a certain no.
+ */
+function sharingFacts(
+  { callers }: HsmContext,
+  { material }: ClusterWithMaterial,
+  { account, backupId, role }: HsmSharing,
+): readonly Fact[] {
+  const origin = account === '*' ? ANYBODY : account;
+  const settle = 'Encrypt the data again under a key in a new cluster whose backups you do not share.';
+  if (role !== 'source' && role !== 'restored') {
+    const because = {
+      founder: `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`,
+      'may restore': `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`,
+      'restored earlier': `restored the HSM backup ${backupId}, and may know the cluster’s key, unlock code and passwords`,
+    }[role];
+    const step = role === 'may restore' ? `Stop sharing the HSM backup ${backupId}.` : settle;
+    return callers.doubtFacts(origin, { because, settle: step });
+  }
+  const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;
+  return [
+    ...withBasis(
+      assumed(
+        `an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`,
+      ),
+      ...callers.holderFacts(origin, material.id),
+    ),
+    ...callers.doubtFacts(ANYBODY, { because, settle }),
+  ];
+}
+
+/** The parties that ever had access to the machine, and so to the PIN in the memory of its HSMs. */
+const partiesAtDevice = (context: HsmContext, host: string): readonly string[] => [
+  ...new Set(accessPeriodsAt([host], context).flatMap(({ partiesWithAccess }) => partiesWithAccess)),
+];
+
+/** Facts about the parties who had access to the machine while the material was open there. */
+function openedFacts(
+  context: HsmContext,
+  { material, cluster: { id, open } }: ClusterWithMaterial,
+): readonly Fact[] {
+  if (open === undefined) return [];
+  const entry = material.lineage[0]?.eventId ?? id;
+  const end = open.to === undefined ? {} : { end: { time: open.to, entry } };
+  const period = { begin: { time: open.from, entry }, ...end };
+  // Each machine is judged alone, so that one with a declared root user cannot hide one without.
+  return open.machines.flatMap((names) => exposures(material.id, [period], accessPeriodsAt(names, context)));
+}
+
+/** Removing the files stops only a later thief. Those who run the machine may have copied them. */
+function savedSecretsFacts(
+  context: HsmContext,
+  { id, members }: HsmCluster,
+  saved: SavedSecrets,
+): readonly Fact[] {
+  const { from, to } = saved;
+  const host = hostOf(context, saved.host);
+  const isThere = to === undefined;
+  const place = `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`;
+  const secrets = [unlockName(id), administratorName(id)];
+  const period = { begin: { time: from, entry: id }, ...(!isThere && { end: { time: to, entry: id } }) };
+  const remote = members.filter((member) => hostOf(context, member.host) !== host);
+  return [
+    ...withBasis(
+      isThere ? recorded('store') : assumed('whoever could read the secrets of the HSMs has kept a copy'),
+      { fact: 'place', place, kind: isThere ? 'secrets' : KEPT_COPY, host },
+      ...secrets.map((secret): FactWithoutBasis => ({ fact: 'stored', secret, place, under: CLEAR })),
+    ),
+    ...readers(context, place, host === context.machine.host),
+    ...withBasis(
+      assumed('if the server reaches the HSMs, others can too'),
+      ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
+    ),
+    ...secrets
+      .flatMap((secret) => exposures(secret, [period], accessPeriodsAt([host], context)))
+      .map((fact) => ({ ...fact, basis: recorded('store') })),
+  ];
+}
+
+/** A machine without a declared root user is treated as the server's machine. */
+function hostOf({ people, machine }: HsmContext, host: string | undefined): string {
+  const isKnown = host !== undefined && people.each('root').some((root) => root.host === host);
+  return isKnown ? host : machine.host;
+}
+
+/** Returns the seal of a host. A remote HSM host has its own, which is assumed to be stored beside its HSMs. */
+function sealOf(
+  { machine }: HsmContext,
+  host: string,
+): { readonly seal: string; readonly facts: readonly FactWithoutBasis[] } {
+  if (host === machine.host) return { seal: SEAL, facts: [] };
+  const [seal, place] = [sealAtName(host), sealPlaceAt(host)];
+  return {
+    seal,
+    facts: [
+      { fact: 'place', place, kind: 'seal', host },
+      { fact: 'stored', secret: seal, place, under: CLEAR },
+    ],
+  };
+}
+
+const encryptedCopyFacts = (
+  place: string,
+  { cluster, material }: ClusterWithMaterial,
+  seal: string | undefined,
+): readonly FactWithoutBasis[] => {
+  const storageKey = storageKeyName(cluster.id);
+  const stored = (secret: string, under: string): FactWithoutBasis => ({
+    fact: 'stored',
+    secret,
+    place,
+    under,
+  });
+  return [
+    stored(storageKey, unlockName(cluster.id)),
+    ...(seal === undefined ? [] : [stored(storageKey, seal)]),
+    stored(cluster.device === undefined ? material.id : devicePinName(cluster.device.name), storageKey),
+  ];
+};
+
+function readers(
+  { people }: HsmContext,
+  place: string,
+  isHere: boolean,
+  others: readonly string[] = [],
+): readonly Fact[] {
+  const near = isHere ? people.serversUser : [];
+  return withBasis(
+    assumed('whoever has the files reads them'),
+    ...[...near, ...others].map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+  );
+}
+
+function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: HsmMember): readonly Fact[] {
+  const { key, material, cluster } = holding;
+  const process = hsmName(member.id);
+  const host = hostOf(context, member.host);
+  const user = member.user === undefined || host !== member.host ? {} : { user: member.user };
+  const place = hsmStoreName(process);
+  const isHere = host === context.machine.host;
+  const { seal, facts: sealFacts } = sealOf(context, host);
+  const isUnattended = cluster.mode === 'unattended' || member.sealOpens === true;
+  const users = usersOf(context, holding);
+  const by = enforced('the HSM', host);
+  // If the server reaches the HSMs on another machine, others can reach them too.
+  const far = isHere ? [] : ['thief-of-disk', 'thief-of-backup'];
+  return [
+    ...withBasis(
+      recorded('store'),
+      { fact: 'proc', process, role: 'hsm', host, ...user, state: member.isUnlocked ? 'run' : 'locked' },
+      { fact: 'unlocks', secret: unlockName(cluster.id), process },
+      { fact: 'place', place, kind: 'hsm', host },
+      ...encryptedCopyFacts(place, holding, isUnattended ? seal : undefined),
+      ...(isUnattended ? sealFacts : []),
+    ),
+    ...(isHere ? buildFacts(context.people, context.machine.host, [process]) : []),
+    ...readers(context, place, isHere),
+    ...withBasis(
+      by,
+      { fact: 'mem', process, secret: storageKeyName(cluster.id) },
+      { fact: 'mem', process, secret: material.id },
+      { fact: 'live', process, key: key.nameInFacts },
+      { fact: 'passes', process, key: key.nameInFacts },
+      ...[...context.people.serversUser, ...users.parties, ...far].map(
+        (party): FactWithoutBasis => ({ fact: 'net', party, process }),
+      ),
+      ...[...users.credentials, ...kmsUser(cluster)].map(
+        (credential): FactWithoutBasis => ({
+          fact: 'accepts',
+          process,
+          credential,
+          key: key.nameInFacts,
+          for: 'use',
+        }),
+      ),
+      { fact: 'extractable', process, material: material.id, answer: cluster.extractable ? 'yes' : 'no' },
+    ),
+  ];
+}
+
+function backupOf(context: HsmContext, holding: ClusterWithMaterial, backup: HsmBackup): readonly Fact[] {
+  const place = hsmBackupName(backup.id);
+  const until = backup.until === undefined ? {} : { until: toIsoTime(backup.until) };
+  const host = hostOf(context, backup.host);
+  const madeOn = backup.madeOn ? hostOf(context, backup.madeOn.host) : host;
+  const { seal, facts: sealFacts } = sealOf(context, madeOn);
+  const openedBy = backup.sealOpens ? seal : undefined;
+  const isHere = host === context.machine.host;
+  return [
+    ...withBasis(recorded('store'), { fact: 'place', place, kind: 'backup', host, ...until }),
+    ...(backup.madeOn?.hasRecoveryKey
+      ? recoveryKeyFacts(context, holding, place, madeOn, openedBy)
+      : withBasis(recorded('store'), ...encryptedCopyFacts(place, holding, openedBy))),
+    ...withBasis(recorded('store'), ...(backup.sealOpens ? sealFacts : [])),
+    ...(backup.madeOn?.hasRecoveryKey ? [] : restoreFacts(context, holding)),
+    ...readers(context, place, isHere, ['thief-of-backup']),
+  ];
+}
+
+/**
+ * An image under a recovery key needs that key as well as the unlock code or the seal. A stored secret is under one key,
+ * so the pair is modelled as one secret, which is stored under the unlock code in the file of the recovery key. The
+ * machine created that file, and the server cannot know whether it was removed.
+ */
+function recoveryKeyFacts(
+  context: HsmContext,
+  { cluster, material }: ClusterWithMaterial,
+  image: string,
+  host: string,
+  seal: string | undefined,
+): readonly Fact[] {
+  const [place, secret] = [`recovery-key-file:${host}`, recoveryKeyName(cluster.id, host)];
+  const held = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
+  return [
+    ...withBasis(recorded('store'), { fact: 'stored', secret: held, place: image, under: secret }),
+    ...withBasis(
+      assumed('the recovery key is still on the machine of the HSMs'),
+      { fact: 'place', place, kind: 'hsm', host },
+      ...[unlockName(cluster.id), ...(seal === undefined ? [] : [seal])].map(
+        (under): FactWithoutBasis => ({ fact: 'stored', secret, place, under }),
+      ),
+    ),
+    ...readers(context, place, host === context.machine.host),
+  ];
+}
+
+/** The front can restore a backup into new HSMs. Whoever has the unlock code then controls their users and keys. */
+function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
+  const { key, material, cluster } = holding;
+  const accepted = { fact: 'accepts', process: FRONT, credential: unlockName(cluster.id) } as const;
+  return withBasis(
+    enforced('the front, which restores HSMs from a backup', context.machine.host),
+    ...usersOf(context, holding).parties.map(
+      (party): FactWithoutBasis => ({ fact: 'net', party, process: FRONT }),
+    ),
+    { ...accepted, key: key.nameInFacts, for: 'use' },
+    ...(cluster.extractable ? [{ ...accepted, key: material.id, for: 'wrap' } as const] : []),
+  );
+}
+
+/**
+ * Returns the name of the key store's password, if it is valid. It counts as valid after a disconnect, until receipts
+ * show that the HSMs have discarded it.
+ */
+export const kmsUser = ({ store }: HsmCluster): readonly string[] =>
+  store === undefined || (!store.isConnected && store.passwordDiscarded) ? [] : [kmsUserName(store.id)];

@@ -1,0 +1,83 @@
+/** The names that declarations can refer to: docs/reference/custody.md, "Names". */
+
+import {
+  accountAliases,
+  backupName,
+  COMMAND,
+  credentialName,
+  DATA_FOLDER,
+  DATABASE,
+  domainKeyName,
+  ENGINE,
+  FRONT,
+  type Names,
+  OBJECT_BUCKET,
+  SEAL,
+  SEAL_FILE,
+  SESSION_KEY,
+  s3RootName,
+  volumeHostName,
+  volumesName,
+} from '../../../custody/names.ts';
+import { backupExists } from './backups.ts';
+import type { KnownNames } from './declared.ts';
+import { machinesOf } from './nodes.ts';
+import type { KnownBackup, Machine } from './sources.ts';
+
+interface Inventory {
+  readonly machine: Machine;
+  readonly backups: readonly KnownBackup[];
+  readonly domainKeys: readonly number[];
+  readonly accounts: readonly { readonly id: string; readonly name: string }[];
+  readonly custodians: readonly string[];
+  readonly hsms: Names;
+}
+
+/** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
+export function collectKnownNames({
+  machine,
+  backups,
+  domainKeys,
+  accounts,
+  custodians,
+  hsms,
+}: Inventory): KnownNames {
+  const { host, user, nodes, volumeMachines = [] } = machine;
+  const database = nodes === undefined ? [] : [DATABASE];
+  const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
+  const found = backups.filter((backup) => backup.where !== 'moved' && backupExists(backup));
+  return {
+    host,
+    user,
+    nodes,
+    accounts: accounts.map(({ id, name }) => accountAliases(id, name)),
+    custodians,
+    hosts: [...hsms.hosts, ...volumeMachines],
+    users: [user, ...hsms.users],
+    processes: [FRONT, ENGINE, ...hsms.processes, ...volumeMachines.map(volumeHostName)],
+    places: [
+      DATA_FOLDER,
+      SEAL_FILE,
+      OBJECT_BUCKET,
+      ...database,
+      ...backups.map(({ id }) => backupName(id)),
+      ...hsms.places,
+      ...volumeMachines.map(volumesName),
+    ],
+    secrets: [
+      SEAL,
+      SESSION_KEY,
+      COMMAND,
+      ...domainKeys.map(domainKeyName),
+      ...accounts.flatMap(({ id }) => [credentialName(id), s3RootName(id)]),
+      ...hsms.secrets,
+    ],
+    present: [
+      DATA_FOLDER,
+      ...database,
+      ...volumeMachines.map(volumesName),
+      ...(hasSeal ? [SEAL_FILE] : []),
+      ...found.map(({ id }) => backupName(id)),
+    ],
+  };
+}

@@ -1,0 +1,96 @@
+/** Processes, folders and the seal of the running server. */
+
+import { assumed, enforced, recorded, withBasis } from '../../../custody/basis.ts';
+import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../../../custody/facts.ts';
+import {
+  DATA_FOLDER,
+  ENGINE,
+  FRONT,
+  SEAL,
+  SEAL_FILE,
+  SEAL_SERVICE,
+  SLOT_HOLDERS,
+} from '../../../custody/names.ts';
+import { buildFacts, type People } from './people.ts';
+import type { Machine } from './sources.ts';
+import { REMOTE_SERVICE } from './thief.ts';
+
+/** Returns the facts about the server itself, which are the same for every subject. */
+export function machineFacts(people: People, machine: Machine): readonly Fact[] {
+  return [
+    ...processes(machine),
+    ...buildFacts(people, machine.host, [FRONT, ENGINE]),
+    ...folders(people, machine),
+  ];
+}
+
+function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine): readonly Fact[] {
+  const isEncrypted = endpoint.startsWith('https:');
+  const proc = (process: string): FactWithoutBasis => ({
+    fact: 'proc',
+    process,
+    role: process,
+    host,
+    user,
+    state: 'run',
+  });
+  return [
+    ...withBasis(enforced('the operating system', host), proc(FRONT), proc(ENGINE)),
+    // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds one.
+    ...((listensBeyondHost && !isEncrypted) || nodes?.hasPlainHttp
+      ? []
+      : withBasis(
+          enforced(
+            isEncrypted
+              ? 'the listener, which accepts only HTTPS'
+              : 'the listener, which accepts only local calls',
+            host,
+          ),
+          { fact: 'tls', process: FRONT },
+        )),
+  ];
+}
+
+function folders(people: People, { host, seal }: Machine): readonly Fact[] {
+  const placeFacts = (place: string, kind: string): readonly FactWithoutBasis[] => [
+    { fact: 'place', place, kind, host },
+    ...people.serversUser.map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+  ];
+  const isRemote = needsAnotherMachine(seal, people);
+  const sealPlace = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
+  return [
+    ...withBasis(
+      enforced('the operating system', host),
+      ...placeFacts(DATA_FOLDER, 'data'),
+      ...(sealPlace === DATA_FOLDER ? [] : placeFacts(sealPlace, isRemote ? REMOTE_SERVICE : 'seal')),
+    ),
+    ...(seal.needsQuorum
+      ? []
+      : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place: sealPlace, under: CLEAR })),
+    ...(seal.heldSlots === undefined ? [] : slotHolderFacts()),
+  ];
+}
+
+/**
+ * The server cannot tell a TPM from a service elsewhere, so that takes a declaration. It names no slot, so it counts
+ * only while a single slot opens without people: a second one could be a TPM.
+ */
+const needsAnotherMachine = (
+  { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
+  people: People,
+): boolean =>
+  !needsQuorum &&
+  !slots.includes('file') &&
+  slots.filter((slot) => !slot.startsWith('quorum')).length === 1 &&
+  earlierSealSteps === undefined &&
+  people.each('remote').some(({ secret }) => secret === SEAL);
+
+/** They count as one party of the operator, whoever else is declared to keep the seal. */
+export const slotHolderFacts = (): readonly Fact[] =>
+  withBasis(
+    assumed(
+      'the custodians of a quorum, and whoever controls the device or service of a slot, can open the seal',
+    ),
+    { fact: 'party', party: SLOT_HOLDERS, kind: 'keeper', owner: OPERATOR },
+    { fact: 'keeper', party: SLOT_HOLDERS, secret: SEAL },
+  );

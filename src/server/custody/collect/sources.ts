@@ -1,0 +1,136 @@
+/** Data that collectors read from the running system, bound in `operator/`. Nothing here changes a key. */
+
+import type { AccountId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type { Law } from '../../../custody/laws.ts';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
+import type { Delivery } from '../../platform/audit/views/deliveries.ts';
+import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { ApprovedAction } from '../../platform/service/custodians/actions.ts';
+import type { Declared, DeclaredSince } from '../declarations.ts';
+import type { HsmFacts } from './hsm-facts.ts';
+
+/** The secrets that files of the settings can have, other than the seal. */
+export type FileSecret = 'bucket-credentials' | 'database-password' | 'volume-host-key' | 'init-material';
+
+export interface Machine {
+  readonly host: string;
+  /** The user of the operating system that runs the front and the engines. */
+  readonly user: string;
+  readonly endpoint: string;
+  /** Whether clients of other machines can connect. */
+  readonly listensBeyondHost: boolean;
+  /** The seal, described by its weakest slot. */
+  readonly seal: {
+    readonly path: string;
+    /** Whether the file exists now. It can be removed once the server has started. */
+    readonly isThere: boolean;
+    readonly inDataFolder: boolean;
+    /** The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain file. */
+    readonly slots?: readonly string[];
+    /** Whether nothing on the machine opens it without its custodians. */
+    readonly needsQuorum?: boolean;
+    /** The present and former slots that a quorum, a device or another service can open. */
+    readonly heldSlots?: readonly string[];
+    /** Set if removed slots or other seals on the machine open unattended: the steps that end that. */
+    readonly earlierSealSteps?: readonly string[];
+    /** When its root key was last replaced, in milliseconds since the epoch. */
+    readonly rotated?: number;
+  };
+  /** Ids of the access keys whose secrets are in the data folder's credentials file. */
+  readonly accessKeysInFolder: readonly string[];
+  /** Whether the recovery folder, with the first account's root access key, may be in the machine. */
+  readonly hasRecoveryKey?: boolean;
+  /** The secrets that the present settings use. */
+  readonly settingSecrets?: readonly FileSecret[];
+  /** Every name under which nodes have reached `lockholm volume host`. */
+  readonly volumeMachines?: readonly string[];
+  /** Present if the data is in PostgreSQL, or has been. */
+  readonly nodes?: {
+    /** The hosts that have run a node with the present root key, and with any. */
+    readonly present: readonly NodeHost[];
+    readonly ever: readonly NodeHost[];
+    /** When the first node started, in milliseconds since the epoch. */
+    readonly since: number;
+    /** Whether other machines can call a running node without TLS. */
+    readonly hasPlainHttp: boolean;
+  };
+}
+
+export type NodeHost = Pick<Machine, 'host' | 'user' | 'seal'>;
+
+/** A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds since the epoch. */
+export interface KnownBackup {
+  readonly id: string;
+  readonly path: string;
+  readonly created: number;
+  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  readonly kind?: 'repository' | 'unknown' | 'database';
+  /** A repository's retention. A state stays for up to a day longer, because whole days are pruned. */
+  readonly days?: number;
+  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** The images of clusters on other machines. `since` is the time of the oldest, and `hostOpens` is about that machine's seal. */
+  readonly remoteImages?: readonly {
+    readonly clusterId: string;
+    readonly machine: string;
+    readonly target: 'recovery-key' | 'server' | 'folder';
+    readonly since: number;
+    readonly hostOpens: boolean;
+  }[];
+  /** Undefined for a repository, and if the end was not recorded. */
+  readonly completed: number | undefined;
+  readonly domainKeys: readonly number[];
+  readonly deleted:
+    | { readonly time: number; readonly how: 'removed' | 'declared'; readonly entry: string }
+    | undefined;
+  /** `machine` is a folder that the server can open, and `moved` one that is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
+  readonly where: 'machine' | 'moved' | 'bucket' | 'database';
+}
+
+export interface Credentials {
+  readonly account: AccountId;
+  readonly accessKeyId: string;
+  readonly created: number;
+}
+
+export interface Sources {
+  readonly rows: Rows;
+  /** The tenant who asks. The sources then have nothing of other accounts. Absent for the operator. */
+  readonly viewer?: AccountId;
+  readonly now: () => number;
+  readonly machine: () => Promise<Machine>;
+  /** Whether other servers share the store, each with its own clock. */
+  readonly isNode?: boolean | undefined;
+  readonly declared: readonly Declared[];
+  /** Replaces the laws that accounts have declared for themselves, in a question that supposes a set-up. */
+  readonly supposedLaws?: readonly Law[];
+  /** Returns the history of declarations, oldest first. The last entry is current. */
+  readonly declarations: () => Promise<readonly DeclaredSince[]>;
+  /** Returns the journal entries that record a change of the declarations. */
+  readonly declarationsEntries: () => MaybePromise<readonly DeclarationsEntry[]>;
+  /** Returns all completed backups, including deleted ones. */
+  readonly backups: () => Promise<readonly KnownBackup[]>;
+  /** Returns the ids of the keys in the domain state. */
+  readonly domainKeys: () => Promise<readonly number[]>;
+  /** Returns when the oldest session key that is still accepted was created. */
+  readonly sessionKeysSince: () => number;
+  /** Whether the data folder was created with `--dev`. */
+  readonly isDevFolder: () => boolean;
+  /** Returns warnings about the server, which every viewer may read. */
+  readonly warnings: () => Promise<readonly string[]>;
+  /** Whether rows that were deleted are still to be erased from the store's files. */
+  readonly erasurePending: () => Promise<boolean>;
+  /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */
+  readonly isBucketKeyOpen: (wrapped: string) => boolean;
+  readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
+  /** Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other accounts. */
+  readonly permissionsChangedAt?: () => MaybePromise<number>;
+  /** Whether the server is running with `--dev`. */
+  readonly checksNoSignatures: () => boolean;
+  /** Returns the approved actions that the viewer may see. Without it, they are read from `rows`. */
+  readonly approvedActions?: () => Promise<readonly ApprovedAction[]>;
+  readonly hsm: HsmFacts;
+}

@@ -1,0 +1,63 @@
+/** The findings and the overview table of the HTML report. */
+
+import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
+import { type Html, html } from '../../../custody/escape.ts';
+import { rowSpanOf } from '../../../custody/levels.ts';
+import { setUpWords } from '../../../custody/set-up-words.ts';
+import { findingsOf } from '../report/findings.ts';
+import {
+  assumptionNotes,
+  COST_HEAD,
+  costSentence,
+  type OverviewRow,
+  overviewOf,
+} from '../report/overview.ts';
+import { namesOf } from '../report/party-names.ts';
+import type { SubjectReport } from '../report/report.ts';
+import { shortName } from '../report/words.ts';
+import { ratingCell } from './subject.ts';
+
+/** Renders the ways to encrypt, with equal cells merged. */
+export function comparison(found: CompareEncryptionResponse): Html {
+  const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
+  const rows = Ways.map(({ Name, About, Ratings }, row) => {
+    const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
+      const span = rowSpanOf(Ways, row, column);
+      return span === 0 ? [] : ratingCell({ level: Level, answer: Answer, how: How }, '', span);
+    });
+    return html`<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
+  });
+  return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
+${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;
+}
+
+/** Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's section. */
+export function overview(subjects: readonly SubjectReport[], idOf: (subject: SubjectReport) => string): Html {
+  if (subjects.length < 2) return html``;
+  const { columns, rows } = overviewOf(subjects);
+  const findings = findingsOf(subjects).map(
+    ({ title, text, subjects: [first] }) =>
+      html`<li><a href="#${first ? idOf(first) : ''}"><b>${title}</b></a>: ${text}</li>\n`,
+  );
+  return html`<section>${findings.length === 0 ? '' : html`<h2>Findings</h2><ol class="findings">${findings}</ol>`}
+<p class="soft">${costSentence(subjects)}</p>
+<h2>At a glance</h2><div class="wide"><table class="stacked"><thead><tr><th scope="col">Key, bucket or cluster</th>${[...columns, COST_HEAD].map((name) => html`<th scope="col">${name}</th>`)}</tr></thead><tbody>
+${rows.map((alike) => row(alike, columns, idOf))}
+</tbody></table></div>${assumptionNotes(subjects).map((note) => html`<p class="soft">${note}</p>`)}</section>`;
+}
+
+function row(
+  { subjects, arrangement, answers, cost }: OverviewRow,
+  columns: readonly string[],
+  idOf: (subject: SubjectReport) => string,
+): Html {
+  const [first] = subjects;
+  const names = namesOf(subjects.map(shortName));
+  const link = first === undefined ? names : html`<a href="#${idOf(first)}">${names}</a>`;
+  return html`<tr><th scope="row">${link}<br><span class="soft">${arrangement}</span></th>${answers.map(
+    (answer, i) => {
+      const label = columns[i] ?? '';
+      return answer === undefined ? html`<td data-label="${label}">–</td>` : ratingCell(answer, label);
+    },
+  )}<td data-label="${COST_HEAD}">${cost}</td></tr>\n`;
+}

@@ -1,0 +1,36 @@
+/** Draws the paths from parties to the data as chains of boxes, from top to bottom because ARNs are long. */
+
+import type { Step } from '../../../base/aws/shapes/lockholm.ts';
+import { type Html, html } from '../../../custody/escape.ts';
+import { compareLevels } from '../../../custody/levels.ts';
+import { Ladder, pathOf } from '../ask/ladder.ts';
+import { mainParties, nameOfActor } from '../ask/main-parties.ts';
+import { capitalize, joinWords, partyWords } from '../report/party-names.ts';
+import type { SubjectReport } from '../report/report.ts';
+import { pathSteps } from '../sentences.ts';
+
+/** Returns one picture for each different path of the main parties, the easiest first. `what` labels the data. */
+export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
+  const ladder = new Ladder({ facts: { at, facts: subject.facts } }, subject.judged);
+  const found = mainParties(ladder.judged).flatMap((actor) => {
+    const standing = ladder.own(ladder.withoutYours(actor));
+    const { level } = standing;
+    const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
+    return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
+  });
+  // Strangers come first, because their access is the least expected.
+  const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'strangers');
+  found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
+  const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));
+  return [...alike.values()].flatMap((same) =>
+    same.slice(0, 1).map(({ level, others, steps }) => {
+      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(ladder.judged, actor))));
+      const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyWords))}`;
+      const end = (text: string) => html`<li class="end ${level}"><strong>${text}</strong></li>`;
+      return html`<ol class="path">${end(who + help)}${steps.map(box)}${end(what)}</ol>\n`;
+    }),
+  );
+}
+
+const box = ({ Gain, Because }: Step): Html =>
+  html`<li><b>${Gain}</b>${Because.map(({ Text, Basis }) => html`<span class="note" title="${Basis}">${Text}</span>`)}</li>`;

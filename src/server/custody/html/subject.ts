@@ -1,0 +1,126 @@
+/** A subject's section of the page: the answers, followed by collapsed details. */
+
+import { type Html, html } from '../../../custody/escape.ts';
+import { questions } from '../../../custody/judge.ts';
+import { levelOfVerdict } from '../../../custody/levels.ts';
+import type { Figure } from '../cost.ts';
+import { findingsOf } from '../report/findings.ts';
+import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
+import { actorWords, capitalize, namesOf, partyWords } from '../report/party-names.ts';
+import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
+import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
+import { thing } from '../sentences.ts';
+import { pathPictures } from './picture.ts';
+
+interface SectionOptions {
+  readonly at: string;
+  readonly id: string;
+  readonly isOnly: boolean;
+  /** Whether the page already has the next step for these subjects. */
+  readonly isAnswered: boolean;
+}
+
+/**
+ * Renders subjects with the same answers. If there are several sections, each is folded, since the table above
+ * them has the answers.
+ */
+export function subjectSection(
+  alike: readonly SubjectReport[],
+  { at, id, isOnly, isAnswered }: SectionOptions,
+): Html {
+  const [subject] = alike;
+  if (subject === undefined) return html``;
+  const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
+  const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
+  const names = namesOf(alike.map(shortName));
+  const [picture = '', ...pictures] = pathPictures(subject, at, names);
+  const tags = new Set([
+    ...aboutWords(subject),
+    ...findingsOf([subject])
+      .slice(0, 1)
+      .map(({ title }) => title),
+  ]);
+  const body = html`${answersTable(shownAnswers(subject))}
+${picture}
+${more.map((line) => html`<p>${line}</p>\n`)}
+${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}
+${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
+${folded('Each question separately', questionsTable(subject))}
+${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
+  return isOnly
+    ? html`<section>${about}${body}</section>`
+    : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
+}
+
+export const ratingCell = ({ level, answer, how }: Rating, label: string, span = 1): Html =>
+  html`<td class="verdict ${level}" rowspan="${span}" data-label="${label}">${answer}<br><span class="note">${how}</span></td>`;
+
+const answersTable = (answers: readonly RatedParty[]): Html =>
+  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without you</th></tr></thead><tbody>
+${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
+</tbody></table>`;
+
+const HEADS = { M: 'Has the key', U: 'Can use it', P: 'Sees data in transit' } as const;
+
+const questionsTable = ({ rows }: SubjectReport): Html =>
+  html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
+${rows.map(questionsRow)}
+</tbody></table>`;
+
+function questionsRow({ actor, cells }: RowReport): Html {
+  const verdicts = questions.map(
+    (each) =>
+      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictWords(each, cells)}</td>`,
+  );
+  const yours = actor.kind === 'authority' ? ', with orders to you' : '';
+  return html`<tr><th scope="row">${capitalize(actorWords(actor))}${yours}</th>${verdicts}</tr>\n`;
+}
+
+function history(subject: SubjectReport): Html {
+  const { name, account, aliases, lineage, cost, handedOut } = subject;
+  return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
+${lineage.map((each) => material(each, exposureLines(subject, each.material, partyWords)))}
+${figureList(COST_TITLE, cost)}
+${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
+}
+
+/** KMS reports the ids of its materials. The other ids exist only in facts. */
+const materialWords = (id: string): Html | string =>
+  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thing(id));
+
+const holderNames: Readonly<Record<string, string>> = {
+  engine: 'the server’s process that holds the keys (unencrypted)',
+  store: 'the database (encrypted)',
+  outside: 'somebody outside this server',
+};
+
+const holderWords = ({ place }: { readonly place: string }): string =>
+  holderNames[place] ?? place.replace(/^hsm:/, 'the HSMs of ');
+
+function material(lineage: LineageReport, exposed: readonly string[]): Html {
+  const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
+  return html`<h3>${materialWords(id)}</h3><ul>
+${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderWords).join(', ') || 'nobody on record'}</li>\n`)}
+${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
+${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
+${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}${outlivedByBackup ? html`, <strong>although it is destroyed</strong>` : ''}</li>`}
+${sameAs.length === 0 ? html`` : html`<li>The same material: ${sameAs.join(', ')}</li>`}
+${objects === undefined ? html`` : html`<li>Objects stored under it: ${objects}</li>`}</ul>`;
+}
+
+/** Renders costs in US dollars, each with its calculation. */
+export const figureList = (title: string, figures: readonly Figure[]): Html =>
+  list(
+    title,
+    figures.map(({ what, usd, how }) => `$${usd.toFixed(2)}: ${what} (${how})`),
+  );
+
+/** Renders a list with a heading, or nothing if it has no items. */
+export const list = (title: string, items: readonly string[]): Html =>
+  items.length === 0
+    ? html``
+    : html`<h3>${title}</h3><ul>${items.map((item) => html`<li>${item}</li>\n`)}</ul>`;
+
+/** Renders a section that is collapsed by default. */
+export const folded = (title: string, body: Html): Html =>
+  html`<details><summary>${title}</summary>${body}</details>\n`;

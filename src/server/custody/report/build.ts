@@ -1,0 +1,211 @@
+/** One subject's part of the report. */
+
+import { type Actor, actorsOf, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { factsOfKind } from '../../../custody/facts.ts';
+import type { Subject } from '../../../custody/judge.ts';
+import { compareLevels, levelOf } from '../../../custody/levels.ts';
+import { exposuresOfSubject } from '../../../custody/table.ts';
+import { verdictGroupOf } from '../../../custody/verdict-group.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { isToBeDeleted, sameMaterial } from '../../services/kms/index.ts';
+import { type Evidence, Ladder } from '../ask/ladder.ts';
+import { rateEverybody } from '../ask/rating.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { HsmFacts } from '../collect/hsm-facts.ts';
+import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
+import { clusterState, keyStateNow } from '../collect/key-use.ts';
+import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../cost.ts';
+import { declareLaw } from './assumptions.ts';
+import { diskState } from './disk-subjects.ts';
+import { exposuresOf } from './exposure.ts';
+import type { FoundSubject } from './found-subject.ts';
+import { notesOf } from './notes.ts';
+import { type Group, withExposures } from './packed.ts';
+import type { ArrangementName, LineageReport, SubjectReport } from './report.ts';
+
+export interface BuildParts {
+  readonly rows: Rows;
+  readonly collect: (found: FoundSubject) => Promise<Collected & Evidence>;
+  readonly hsm: HsmFacts;
+  readonly now: number;
+  /** Objects by material; undefined where they were not counted. */
+  readonly objects: ReadonlyMap<string, number> | undefined;
+  /** The results of evaluation, keyed by group. */
+  readonly groups: Map<string, Group>;
+}
+
+/**
+ * Builds the report on one subject, reusing the verdicts of an equivalent one in `parts.groups`. Rejects with
+ * TooManyWays.
+ */
+export async function subjectReport(found: FoundSubject, parts: BuildParts): Promise<SubjectReport> {
+  const { now } = parts;
+  const collected = await parts.collect(found);
+  const id = verdictGroupOf(
+    [...collected.facts.facts, ...(collected.factsInUse?.facts ?? [])],
+    found.subject,
+  );
+  const group = parts.groups.get(id) ?? judgedGroup(collected, found.subject);
+  parts.groups.set(id, group);
+  const exposed = exposuresOf(exposuresOfSubject(collected.facts, found.subject));
+  const key = found.kind === 'key' ? found.keys[0] : undefined;
+  return {
+    kind: found.kind,
+    name: found.name,
+    account: found.account,
+    aliases: found.aliases,
+    arrangements: [...new Set(found.keys.map(arrangementOf))],
+    ...(key && { state: keyStateNow(key, now, collected.holdings) }),
+    ...(found.cluster && { state: clusterState(found.cluster, collected.facts) }),
+    ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
+    notes: notesOf(found, collected),
+    group: id,
+    ...group,
+    rows: withExposures(group.rows, exposed),
+    exposed,
+    paths: collected.paths.filter(({ origin }) => origin !== found.account),
+    lineage: await lineages(found, collected, parts),
+    ...outputCounts(found, collected),
+    cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
+    monthlyUsd: await monthlyCosts(found, parts),
+  };
+}
+
+function judgedGroup(evidence: Evidence, judged: Subject): Group {
+  const ladder = new Ladder(evidence, judged);
+  const rows = actorsOf(ladder.judged).map((actor) => ({
+    actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
+    cells: ladder.cellsOf(actor),
+    ...(actor.id === `authority:${UNDECLARED_LAW}` ? { hint: lawHint(actor) } : {}),
+  }));
+  return {
+    judged,
+    facts: evidence.facts.facts,
+    ...(evidence.factsInUse && { factsInUse: evidence.factsInUse.facts }),
+    answers: rateEverybody(ladder),
+    rows: rows.sort((a, b) => compareLevels(levelOf(a.cells), levelOf(b.cells))),
+  };
+}
+
+const lawHint = ({ parties }: Actor): string =>
+  `includes everyone with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
+
+function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
+  const inHsm = materials.some((material) => material.inHsm !== undefined);
+  if (inHsm) return name === undefined ? 'HSM cluster used directly' : 'custom key store';
+  if (record?.origin === 'EXTERNAL_KEY_STORE') return 'external key store';
+  if (materials.some(({ backend }) => backend === 'volume')) return 'not encrypted';
+  if (materials.some(({ backend }) => backend === 'client')) return 'key sent by clients';
+  if (name === undefined || record?.manager === 'AWS') return 'default key';
+  const arrivals = materials.flatMap(({ lineage }) => lineage.flatMap(({ arrival }) => arrival ?? []));
+  if (arrivals.some(({ from }) => from !== undefined)) return 'HSM key exported to KMS';
+  return arrivals.length > 0 || record?.origin === 'EXTERNAL' ? 'imported key' : 'customer managed key';
+}
+
+async function lineages(
+  found: FoundSubject,
+  { backups, facts }: Collected,
+  parts: BuildParts,
+): Promise<readonly LineageReport[]> {
+  const judged = found.materials === undefined ? undefined : new Set(found.materials);
+  const wanted = found.keys.flatMap((key) =>
+    key.materials
+      .filter(({ id, backend }) => backend !== 'volume' && (judged === undefined || judged.has(id)))
+      .map((material) => ({ key, material })),
+  );
+  const inUse = new Set(factsOfKind(facts.facts, 'mem').map(({ secret }) => secret));
+  const holding = (id: string) =>
+    backups
+      .filter(({ secrets }) => secrets.some(({ name }) => name === id))
+      .flatMap((group) => group.backups.map((backup) => backup.id));
+  return Promise.all(
+    wanted.map(async ({ key, material }) => {
+      const inBackups = holding(material.id);
+      const counted = found.under.find((under) => under.material === material.id)?.objects;
+      // A key that is used directly in HSMs never protects objects on this server.
+      const mayHave = key.name !== undefined || material.inHsm === undefined ? parts.objects : undefined;
+      const objects = counted ?? (mayHave && (mayHave.get(material.id) ?? 0));
+      return {
+        material: material.id,
+        events: eventsOf(material),
+        inBackups,
+        outlivedByBackup: material.inHsm === undefined && !inUse.has(material.id) && inBackups.length > 0,
+        sameAs: await keysWithSameMaterial(key, material, parts.rows),
+        ...(objects === undefined ? {} : { objects }),
+      };
+    }),
+  );
+}
+
+const eventsOf = ({ lineage }: MaterialHistory): LineageReport['events'] =>
+  lineage.map(({ event, time, eventId, holders, arrival }) => ({
+    event,
+    time: toIsoTime(time),
+    entry: eventId,
+    holders,
+    ...(arrival === undefined ? {} : { wrappedHash: arrival.wrappedHash }),
+    ...(arrival?.from === undefined
+      ? {}
+      : {
+          from: {
+            clusterId: arrival.from.clusterId,
+            hsmId: arrival.from.hsmId,
+            lineage: arrival.from.lineage,
+          },
+        }),
+  }));
+
+async function keysWithSameMaterial(
+  { name }: KeyHistory,
+  { id, lineage }: MaterialHistory,
+  rows: Rows,
+): Promise<readonly string[]> {
+  const fingerprint = lineage.find((record) => record.fingerprint !== '')?.fingerprint;
+  if (name === undefined || fingerprint === undefined) return [];
+  const all = await sameMaterial(rows, name.account, fingerprint);
+  return all.filter((twin) => twin !== `${name.region}/${name.id}/${id}`);
+}
+
+function outputCounts({ keys }: FoundSubject, { keyOutputs }: Collected): Pick<SubjectReport, 'handedOut'> {
+  const all = keys.flatMap(({ nameInFacts }) => keyOutputs.get(nameInFacts) ?? []);
+  if (all.length === 0) return {};
+  const principals = new Set(all.flatMap((one) => [...one.dataKeys.keys(), ...one.plaintexts.keys()]));
+  const sum = (of: 'dataKeys' | 'plaintexts', principal: string) =>
+    all.reduce((total, one) => total + (one[of].get(principal) ?? 0), 0);
+  return {
+    handedOut: {
+      ciphertexts: all.reduce((total, one) => total + one.ciphertexts, 0),
+      received: [...principals].sort().map((principal) => ({
+        principal,
+        dataKeys: sum('dataKeys', principal),
+        plaintexts: sum('plaintexts', principal),
+      })),
+    },
+  };
+}
+
+/** AWS managed keys and S3 roots cost nothing but their requests. */
+async function costOf(key: KeyHistory | undefined, { hsm, now }: BuildParts): Promise<readonly Figure[]> {
+  const { record } = key ?? {};
+  if (key?.name === undefined || record === undefined || record.manager === 'AWS') return [];
+  const wantsHsms = key.materials.some(({ inHsm, leftHsms }) => inHsm !== undefined || leftHsms.length > 0);
+  const hours = wantsHsms ? await hsm.hours(key.name) : undefined;
+  const rotations = record.materials.filter(({ rotation }) => rotation !== undefined).length;
+  return keyCosts({ created: record.created, now, rotations, hours });
+}
+
+/** AWS does not bill a key that is pending deletion. */
+async function monthlyCosts(
+  { keys, cluster }: FoundSubject,
+  { hsm }: BuildParts,
+): Promise<Record<string, number>> {
+  const costs: Record<string, number> = {};
+  for (const { record, name, nameInFacts, materials } of keys) {
+    if (record !== undefined && record.manager !== 'AWS' && !isToBeDeleted(record))
+      costs[nameInFacts] = keyMonth(record.materials.filter(({ rotation }) => rotation !== undefined).length);
+    const at = cluster ?? (record && materials.some(({ inHsm }) => inHsm !== undefined) ? name : undefined);
+    if (at !== undefined) costs[`HSMs of ${at.account} in ${at.region}`] = hsmMonth(await hsm.hours(at));
+  }
+  return costs;
+}

@@ -1,0 +1,79 @@
+/**
+ * Lists what could overturn a "No" or an "Only through", each in one short sentence. Every such answer has them, and
+ * notes.ts has the details. A caveat about legal orders depends only on the custodians' rules, which every tenant can
+ * read, so it is the same whether or not there was an order.
+ */
+
+import type { Actor } from '../../../custody/actors.ts';
+import { isSafe, type Level } from '../../../custody/levels.ts';
+import { SEAL_SERVICE } from '../../../custody/names.ts';
+import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
+import type { Collected, Collector } from '../collect/collector.ts';
+import { claimsOf } from '../collect/hsm.ts';
+import { isImportersOnly } from '../collect/materials.ts';
+import { THIEF } from '../collect/thief.ts';
+import { wayNamed } from '../ways.ts';
+import { newClusters } from '../what-if.ts';
+import type { FoundSubject } from './found-subject.ts';
+import { joinWords } from './party-names.ts';
+import { ASSUMES } from './words.ts';
+
+/** Returns the caveats of an answer at this level. A way to encrypt has no data yet that an order could have reached. */
+export const caveatsOf = (
+  level: Level,
+  { name }: FoundSubject,
+  collected: Collected,
+  { custodianContext }: Collector,
+): readonly string[] =>
+  isSafe(level)
+    ? [
+        ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
+        ...subjectCaveats(collected),
+      ]
+    : [];
+
+/** The server cannot see what else is on its machine, and memory is out of a thief's reach only once the power is off. */
+export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
+  level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
+    ? [
+        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.`,
+      ]
+    : [];
+
+/** Returns the caveat of rules under which data can be disclosed before its owner is told. */
+export function delayedNoticeCaveats(custodians: RulesRecord | undefined): readonly string[] {
+  const days = custodians?.rules.maxNoticeDelayDays ?? 0;
+  if (days > 0)
+    return [`Notice of a legal order can be delayed by ${days} days, so a disclosure cannot be ruled out.`];
+  return (custodians?.serial ?? 0) > 1
+    ? ['Earlier rules may have let notice of a legal order be delayed, so a disclosure cannot be ruled out.']
+    : [];
+}
+
+/** Returns the caveats that the subject's own facts give. */
+function subjectCaveats(collected: Collected): readonly string[] {
+  const { facts, backups, silent, readNotes } = collected;
+  const holdings = collected.holdings.filter(({ cluster: { id } }) =>
+    Object.values(newClusters).every((supposed) => supposed !== id),
+  );
+  const clusters = holdings.map(({ cluster }) => cluster);
+  const assumptions = {
+    'only you have the original of the imported key': facts.facts.some(isImportersOnly),
+    'nobody else has the secrets of the HSMs': clusters.some(
+      ({ hasFirstKey, savedSecrets = [] }) => hasFirstKey || savedSecrets.every(({ to }) => to !== undefined),
+    ),
+    'the machine of the HSMs is yours': holdings.some(
+      (each) => claimsOf(each).length > 0 || each.cluster.isRemoteAtLocalAddress,
+    ),
+    'no key left the HSMs that cannot be asked now': clusters.some(
+      ({ id, extractable }) => extractable && (silent.get(id) ?? []).length > 0,
+    ),
+    'no key was copied with the device’s own tools': clusters.some(({ device }) => device !== undefined),
+    'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
+    'the seal’s other machine refuses a thief': facts.facts.some(
+      (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
+    ),
+  };
+  const made = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
+  return [...(made.length === 0 ? [] : [`${ASSUMES} ${joinWords(made, 'and that')}.`]), ...readNotes];
+}

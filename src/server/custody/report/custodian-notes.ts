@@ -1,0 +1,122 @@
+/** Describes the custodians' rules, and the ways around them. */
+
+import { toIsoTime } from '../../../custody/basis.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../platform/service/custodians/actions.ts';
+import { noticeTable } from '../../platform/service/custodians/notices.ts';
+import { quorumInWords, type Rules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { backupExists } from '../collect/backups.ts';
+import type { Collector } from '../collect/collector.ts';
+import { weakestQuorum } from '../collect/custodians.ts';
+import { machinesOf } from '../collect/nodes.ts';
+import type { People } from '../collect/people.ts';
+import type { Credentials, Machine, Sources } from '../collect/sources.ts';
+import { exposedAfterRotation } from '../seal-exposures.ts';
+import { joinWords, partyWords } from './party-names.ts';
+
+const LISTED = 3;
+
+export async function custodianNotes(
+  { custodianContext: { custodians, people, credentials }, backups, machine }: Collector,
+  { rows, now, approvedActions = () => listActions(rows) }: Sources,
+): Promise<readonly string[]> {
+  const sealed = sealNotes(machine, credentials);
+  if (custodians === undefined)
+    return ['This server has no custodians: its staff need no approvals.', ...sealed];
+  const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
+  const actions = await approvedActions();
+  return [
+    ...staffNotes(custodians.rules, people),
+    'Whoever can read the seal, the file credentials or the server’s memory still acts alone.',
+    ...listing(
+      'Staff may have kept access keys from before the custodians, so replace these',
+      credentials.filter(isOlder).map(({ accessKeyId }) => accessKeyId),
+    ),
+    ...listing(
+      (machine.seal.rotated ?? 0) > custodians.established
+        ? 'With a seal from before its rotation, a backup from before the custodians is a way around them, so destroy both'
+        : 'With the seal, a backup from before the custodians is a way around them until `lockholm seal rotate`',
+      backups
+        .filter(backupExists)
+        .filter(isOlder)
+        .map(({ id }) => id),
+    ),
+    ...listing(
+      'Legal orders that were approved',
+      await Array.fromAsync(
+        scanAll(rows, noticeTable, ''),
+        ({ value }) => `${value.id} by ${value.authority}`,
+      ),
+    ),
+    noticeNote(custodians),
+    ...sealed,
+    ...listing(
+      `Actions without a review after ${REVIEW_DAYS} days`,
+      actions.filter((action) => isReviewOverdue(action, now())).map(({ statement }) => statement.id),
+    ),
+    ...listing(
+      'Actions that a reviewer found unjustified',
+      actions.filter(({ review }) => review?.verdict === 'unjustified').map(({ statement }) => statement.id),
+    ),
+  ];
+}
+
+function sealNotes(machine: Machine, credentials: readonly Credentials[]): readonly string[] {
+  // The seals of nodes can have different slots, but they have the same root key.
+  const seals = machinesOf(machine).map(({ seal }) => seal);
+  const { rotated } = machine.seal;
+  const slots = [
+    ...listing(
+      'The verdicts go by the weakest slot of the seal, and keys in use are in the server’s memory. The holders of these slots, past or present, are assumed to act together',
+      [...new Set(seals.flatMap(({ heldSlots = [] }) => heldSlots))],
+    ),
+  ];
+  if (rotated === undefined) return slots;
+  const exposed = exposedAfterRotation.map(([what, remedy]) => `${what} (${remedy})`);
+  return [
+    ...slots,
+    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. It still has these, if they are older: ${exposed.join('; ')}.`,
+    ...listing(
+      'These access keys are older than that rotation',
+      credentials.filter(({ created }) => created <= rotated).map(({ accessKeyId }) => accessKeyId),
+    ),
+  ];
+}
+
+function listing(title: string, ids: readonly string[]): readonly string[] {
+  const more = ids.length > LISTED ? [`${ids.length - LISTED} more`] : [];
+  return ids.length === 0 ? [] : [`${title}: ${joinWords([...ids.slice(0, LISTED), ...more])}.`];
+}
+
+function staffNotes(rules: Rules, people: People): readonly string[] {
+  const staff = people.of('staff');
+  const unconfined = staff.filter((party) => people.serversUser.includes(party));
+  return [
+    ...(unconfined.length < staff.length
+      ? [`Staff who are confined to the command need ${coalitionWords(rules)}.`]
+      : []),
+    ...listing(
+      'The custodians do not bind staff who can act as the server’s user',
+      unconfined.map(partyWords),
+    ),
+  ];
+}
+
+function coalitionWords(rules: Rules): string {
+  const { quorum, persons } = weakestQuorum(rules);
+  const { length } = rules.people;
+  return quorum.counsel === undefined && rules.people.every(({ roles }) => roles.includes('custodian'))
+    ? `${persons} of ${length} custodians together`
+    : `${persons} of the ${length} people in the rules together: a requester and ${quorumInWords(quorum)}`;
+}
+
+/** Earlier rules may have allowed an order whose notice is still to come. */
+function noticeNote({ rules: { actions, maxNoticeDelayDays: days }, serial }: RulesRecord): string {
+  if (days > 0)
+    return `Notice of a legal order can be delayed by ${days} days, so this report cannot say that nothing was disclosed.`;
+  const now =
+    actions.disclose === undefined
+      ? 'The rules allow no legal orders.'
+      : 'Notice of a legal order cannot be delayed.';
+  return serial > 1 ? `${now} Earlier rules may have allowed a delay that has not ended.` : now;
+}

@@ -1,0 +1,209 @@
+/** The findings that open a report, most serious first. */
+
+import { CLEAR, type Fact, factsOfKind, TENANT } from '../../../custody/facts.ts';
+import { isYes, levelOf } from '../../../custody/levels.ts';
+import {
+  ANY_ACCOUNT,
+  ANYBODY,
+  credentialName,
+  HIDDEN_ACCOUNT,
+  SEAL,
+  unlockName,
+} from '../../../custody/names.ts';
+import type { AccessPath } from '../collect/access-path.ts';
+import { THIEF } from '../collect/thief.ts';
+import { joinWords, namesOf, partyWords } from './party-names.ts';
+import { diskStates, type SubjectReport } from './report.ts';
+import { shortName } from './words.ts';
+
+export interface Finding {
+  /** The lowest is the most serious. */
+  readonly rank: number;
+  readonly title: string;
+  /** `text` without the names. */
+  readonly start: string;
+  /** The actor to ask about for advice on the first subject. */
+  readonly actor: string;
+  /** A sentence that names the subjects. */
+  readonly text: string;
+  readonly subjects: readonly SubjectReport[];
+}
+
+interface Check {
+  readonly title: string;
+  /** Whether every subject is named, however many there are. */
+  readonly namesAll?: true;
+  /** Returns the actor that a sentence is about. The default is a thief of the machine. */
+  readonly actor?: (subject: SubjectReport, start: string) => string;
+  /** Returns the starts of sentences, which the subjects' names complete. */
+  readonly find: (subject: SubjectReport) => readonly string[];
+}
+
+const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
+
+const provider = (): string => 'provider';
+/** These sentences begin with the party's name. */
+const outsider = ({ rows }: SubjectReport, start: string): string =>
+  rows
+    .map(({ actor }) => actor.id)
+    .filter((id) => start.startsWith(partyWords(id)))
+    .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
+
+const checks: readonly Check[] = [
+  {
+    title: 'Disclosed',
+    actor: outsider,
+    namesAll: true,
+    find: ({ facts }) =>
+      factsOfKind(facts, 'disclosed').map(({ party }) => `${party} has received content of`),
+  },
+  {
+    title: 'Public',
+    actor: outsider,
+    namesAll: true,
+    find: ({ paths }) => paths.filter(isPublic).map((path) => `${path.party} ${reads(path)}`),
+  },
+  {
+    title: 'Not encrypted',
+    namesAll: true,
+    find: ({ arrangements }) =>
+      when(arrangements.includes('not encrypted'), 'whoever has the disk or a backup needs no key to read'),
+  },
+  {
+    title: 'Attached under an unusable key',
+    actor: provider,
+    namesAll: true,
+    find: ({ state }) =>
+      when(
+        state === diskStates.outlivesKey,
+        'the KMS key cannot be used, but only detaching stops access to',
+      ),
+  },
+  {
+    title: 'Shared with another jurisdiction',
+    actor: outsider,
+    namesAll: true,
+    find: (subject) => sharing(subject, true),
+  },
+  {
+    title: 'Exported from an HSM',
+    actor: provider,
+    find: ({ arrangements, kind }) =>
+      when(
+        kind === 'hsm-key' || arrangements.includes('HSM key exported to KMS'),
+        'the HSMs are not the only place that has held the key of',
+      ),
+  },
+  {
+    title: 'HSM secrets on disk',
+    find: ({ facts }) =>
+      when(
+        stolenInClear(facts).some((secret) => secret.startsWith(unlockName(''))),
+        'an unlock code and a password, saved on the machine of the server or of the HSMs, give access to',
+      ),
+  },
+  {
+    title: 'Seal beside the data',
+    find: ({ facts, rows }) =>
+      when(
+        stolenInClear(facts).includes(SEAL) &&
+          isUnderSeal(facts) &&
+          rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
+        'a stolen machine has all that is needed to decrypt',
+      ),
+  },
+  {
+    title: 'Access key beside the data',
+    find: (subject) =>
+      when(
+        stolenInClear(subject.facts).includes(credentialName(subject.account)) &&
+          readers(subject).includes(THIEF),
+        'a file credentials on the machine gives access to',
+      ),
+  },
+  {
+    title: 'Destroyed, but in a backup',
+    actor: provider,
+    find: ({ lineage }) =>
+      when(
+        lineage.some((each) => each.outlivedByBackup),
+        'a restore brings back key material of',
+      ),
+  },
+  {
+    title: 'Shared snapshot',
+    actor: ({ paths }) => paths[0]?.party ?? ANYBODY,
+    find: ({ state }) =>
+      when(state === diskStates.shared, 'other accounts have permission to create volumes from'),
+  },
+  { title: 'Shared', actor: outsider, find: (subject) => sharing(subject, false) },
+];
+
+export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
+  checks.flatMap(({ title, namesAll, actor, find }, rank) => {
+    // An S3 root only repeats the findings of its buckets.
+    const found = all
+      .filter(({ kind }) => kind !== 's3-root')
+      .flatMap((subject) => [...new Set(find(subject))].map((start) => ({ start, subject })));
+    return [...Map.groupBy(found, ({ start }) => start)].map(([start, same]) => {
+      const subjects = same.map(({ subject }) => subject);
+      const text = `${start} ${namesOf(subjects.map(shortName), namesAll && Infinity)}.`;
+      return {
+        rank,
+        title,
+        start,
+        actor: (subjects[0] && actor?.(subjects[0], start)) ?? THIEF,
+        subjects,
+        text,
+      };
+    });
+  });
+
+const isPublic = ({ origin }: AccessPath): boolean => origin === ANYBODY || origin === ANY_ACCOUNT;
+const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : 'may be able to read');
+
+const readers = ({ rows }: SubjectReport): readonly string[] =>
+  rows.filter(({ cells }) => isYes(levelOf(cells))).map(({ actor }) => actor.id);
+
+/** Describes the outsiders who have access through the API. One without a declared law counts as abroad. */
+function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
+  const { facts, account, paths } = subject;
+  if (paths.some(isPublic)) return [];
+  const lawsOf = (party: string) =>
+    factsOfKind(facts, 'law').flatMap((fact) => (fact.party === party ? fact.law : []));
+  const isTenant = (party: string) =>
+    subject.rows.some(({ actor }) => actor.id === party && actor.kind === TENANT);
+  const owner = factsOfKind(facts, 'keeper').find(
+    ({ party, secret }) => secret === credentialName(account) && isTenant(party),
+  )?.party;
+  const home = lawsOf(owner ?? TENANT);
+  const named = paths.filter(({ origin }) => origin !== HIDDEN_ACCOUNT);
+  return (named.length > 0 ? named : paths).flatMap((path) => {
+    const { party } = path;
+    // A path may lead to another key with the same material, which does not decrypt this subject's data.
+    const row = subject.rows.find(({ actor }) => actor.id === party);
+    if (subject.kind === 'hsm-key' && row && levelOf(row.cells) === 'no') return [];
+    const laws = lawsOf(party);
+    const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
+    const under = laws.length === 0 ? 'whose law is not known' : `under ${joinWords(laws)} law`;
+    return when(isAbroad === abroad, `${partyWords(party)}, ${under}, ${reads(path)}`);
+  });
+}
+
+/** Returns the secrets that a thief of the machine finds unencrypted. */
+function stolenInClear(facts: readonly Fact[]): readonly string[] {
+  const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) => (party === THIEF ? place : []));
+  return factsOfKind(facts, 'stored').flatMap(({ secret, place, under }) =>
+    under === CLEAR && places.includes(place) ? secret : [],
+  );
+}
+
+/** Whether a seal leads to key material. It does not for attended HSMs, which a thief may open by other means. */
+function isUnderSeal(facts: readonly Fact[]): boolean {
+  const stored = factsOfKind(facts, 'stored');
+  const chain = new Set(
+    [...factsOfKind(facts, 'material'), ...factsOfKind(facts, 'object')].map(({ material }) => material),
+  );
+  for (const name of chain) for (const { secret, under } of stored) if (secret === name) chain.add(under);
+  return [...chain].some((name) => name.split(':')[0] === SEAL);
+}

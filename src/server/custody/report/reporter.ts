@@ -1,0 +1,366 @@
+/** The entry point of the custody report on a running server. */
+
+import { setImmediate as turn } from 'node:timers/promises';
+import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
+import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
+import { explain } from '../../../custody/explain.ts';
+import type { Question } from '../../../custody/judge.ts';
+import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
+import { setUpAssumption } from '../../../custody/set-up-words.ts';
+import { advise } from '../ask/advice.ts';
+import { type Answer, answerOf, inUseNotes } from '../ask/ask.ts';
+import { findActors } from '../ask/find-actors.ts';
+import { findCaller } from '../ask/find-caller.ts';
+import { Ladder } from '../ask/ladder.ts';
+import { isProviderOrGovernment } from '../ask/main-parties.ts';
+import { rateEverybody, ratingOf } from '../ask/rating.ts';
+import type { Cuts } from '../collect/access-path.ts';
+import { type Collected, Collector } from '../collect/collector.ts';
+import { countObjects } from '../collect/objects.ts';
+import type { Reach } from '../collect/reach.ts';
+import { type Permitted, whoCan } from '../collect/who-can.ts';
+import { diagramsOf } from '../diagram.ts';
+import { pathSteps } from '../sentences.ts';
+import { audienceOf } from '../way-words.ts';
+import { wayNamed, waySubject } from '../ways.ts';
+import { supposedNotes, supposedSentences, supposeSubject } from '../what-if.ts';
+import { assemblePage, missingOf } from './assemble-page.ts';
+import { type BuildParts, subjectReport } from './build.ts';
+import { caveatsOf, thiefCaveats } from './caveats.ts';
+import { describeLog, witnessNotes } from './checkpoint.ts';
+import { custodianNotes } from './custodian-notes.ts';
+import { diskNotes } from './disk-subjects.ts';
+import { collectEvidence } from './evidence.ts';
+import { type FoundSubject, SubjectError } from './found-subject.ts';
+import { transferredKeySubjects } from './hsm-subjects.ts';
+import { unsavedSecretsNotes } from './notes.ts';
+import type { Group } from './packed.ts';
+import { pageOfSubjects } from './pages.ts';
+import type { ReporterParts } from './parts.ts';
+import type { Omitted, ReportPage, SubjectReport } from './report.ts';
+import { findWithHistory } from './subjects.ts';
+import { shortName } from './words.ts';
+
+export interface FullAnswer extends Answer {
+  readonly subject: string;
+  /** The id of the actor that the answer is about. */
+  readonly actor: string;
+  /** The way to encrypt that the next step leads to. */
+  readonly way: WayId | undefined;
+  /** What the answer assumes about a set-up that is not declared. */
+  readonly assumed: string | undefined;
+  /** Reasons why the answer is less certain than it looks. */
+  readonly warnings: readonly string[];
+  /** What could overturn the answer if it is "No" or "Only through". Empty for the other levels. */
+  readonly caveats: readonly string[];
+  /** Details that belong with the proof. */
+  readonly notes: readonly string[];
+  /** The suppositions of the question. Empty if it is about the present. */
+  readonly supposed: readonly string[];
+  diagrams(): Promise<readonly Diagram[]>;
+}
+
+export interface Explanation {
+  readonly subject: string;
+  readonly actor: string;
+  readonly question: Question;
+  /** The verdict as it appears in the JSON report. */
+  readonly cell: string;
+  /** The same in plain words. */
+  readonly answer: string;
+  readonly inFull: readonly string[];
+  readonly paths: readonly ExplainedPath[];
+  /** The paths after the next start, if replacing the software would change them. */
+  readonly fromNextStart?: readonly ExplainedPath[];
+}
+export interface ExplainedPath {
+  readonly others: readonly string[];
+  readonly steps: readonly Step[];
+}
+
+/** The number of subjects processed concurrently, so that their waits for the store overlap. */
+const BATCH_SIZE = 20;
+
+async function mapInBatches<In, Out>(
+  all: readonly In[],
+  each: (one: In) => Promise<Out>,
+): Promise<readonly Out[]> {
+  const done: Out[] = [];
+  for (let at = 0; at < all.length; at += BATCH_SIZE)
+    done.push(...(await Promise.all(all.slice(at, at + BATCH_SIZE).map(each))));
+  return done;
+}
+
+/** The first subject of a group stands for all, so it must not depend on which read of the store ends first. */
+function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
+  let previous: Promise<unknown> = Promise.resolve();
+  return (found) => {
+    const own = collect(found);
+    const settled = Promise.allSettled([previous, own]).then(() => turn());
+    previous = settled;
+    return settled.then(() => own);
+  };
+}
+
+/**
+ * The maximum number of subjects in one response. A cluster can export any number of keys; the rest must be requested
+ * by name.
+ */
+const MAX_SUBJECTS = 500;
+/** A page that is requested later than this after the one before it gets a new graph of principals. */
+const NEXT_PAGE_MS = 5000;
+const TOO_MANY = 'too many at once: ask for it by its name';
+
+/** Builds reports, explains their cells and answers single questions. Each call collects fresh facts. */
+export class Reporter {
+  readonly #parts: ReporterParts;
+  /** The graph of the report in progress, and the cursor of its next page. */
+  #continued: { readonly cursor: string; readonly reach: Reach; readonly until: number } | undefined;
+
+  constructor(parts: ReporterParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns a reporter that answers as if this machine's server and HSMs were stopped. */
+  whenStopped(): Reporter {
+    return new Reporter({ ...this.#parts, isStopped: true });
+  }
+
+  /** Returns a reporter whose `ask` and `describe` answer as if these changes had been made. */
+  supposing(whatIf: readonly WhatIf[]): Pick<Reporter, 'ask' | 'describe'> {
+    return whatIf.length === 0 ? this : new Reporter({ ...this.#parts, whatIf });
+  }
+
+  /** Reports on one subject. Rejects with SubjectError if it is unknown, or TooManyWays if it cannot be evaluated. */
+  async about(name: string): Promise<ReportPage> {
+    const { rows, now } = this.#parts;
+    // Open the collector first. It records HSM exports, which `findWithHistory` needs to trace imports.
+    const collector = await Collector.open(this.#parts);
+    const found = await findWithHistory(this.#parts, name);
+    const objects = await countObjects(rows);
+    const parts = { ...this.#buildParts(collector), now: now(), objects };
+    const subject = await subjectReport(found, parts);
+    const { subjects, omitted } = await this.#evaluateAll(await transferredKeySubjects(rows, found), parts);
+    return this.#page(collector, [subject, ...subjects], [...omitted, ...this.#missing(collector)]);
+  }
+
+  /** Returns the report on a subject as it is, and the answers for all its actors under what is supposed. */
+  async describe(name: string) {
+    const present = await Collector.open(this.#parts);
+    const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
+    const real = await this.#findOrWay(name);
+    const subject = await subjectReport(real, parts);
+    const found = this.#suppose(real);
+    const collected = await this.#collecting(present)(found);
+    return {
+      report: await this.#page(present, [subject], this.#missing(present)),
+      subject,
+      readers: this.#parts.whatIf ? rateEverybody(new Ladder(collected, found.subject)) : subject.answers,
+      supposed: this.#supposed(found, collected),
+    };
+  }
+
+  #suppose(found: FoundSubject): FoundSubject {
+    const { whatIf, now } = this.#parts;
+    return whatIf ? supposeSubject(found, whatIf, now()) : found;
+  }
+
+  #supposed(found: FoundSubject, collected: Collected): readonly string[] {
+    const { whatIf = [], isStopped } = this.#parts;
+    const stopped = 'The server is switched off.';
+    // The operator cannot tell from the question which account a way stands for.
+    const isAccountOpen = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
+    return [
+      ...(isAccountOpen ? [`The key is new, and belongs to account ${found.account}.`] : []),
+      ...supposedSentences(whatIf, found, collected),
+      ...(isStopped ? [stopped] : []),
+    ];
+  }
+
+  /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
+  async page(cursor: string | undefined, limit: number): Promise<ReportPage> {
+    const { rows, now } = this.#parts;
+    const collector = await Collector.open(this.#parts, cursor !== undefined, this.#takeGraph(cursor));
+    const { names, next } = await pageOfSubjects(rows, cursor, limit);
+    const parts = { ...this.#buildParts(collector), now: now(), objects: undefined };
+    const { found, missing } = await this.#find(names);
+    const { subjects, omitted } = await this.#evaluateAll(found, parts);
+    if (next !== undefined)
+      this.#continued = { cursor: next, reach: collector.callers.reach, until: now() + NEXT_PAGE_MS };
+    const lost = next === undefined ? this.#missing(collector) : [];
+    const page = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
+    return { ...page, ...(next === undefined ? {} : { next }) };
+  }
+
+  #takeGraph(cursor: string | undefined): Reach | undefined {
+    const kept = this.#continued;
+    this.#continued = undefined;
+    return kept && kept.cursor === cursor && this.#parts.now() <= kept.until ? kept.reach : undefined;
+  }
+
+  #buildParts(collector: Collector) {
+    return { ...this.#parts, collect: this.#collecting(collector), groups: new Map<string, Group>() };
+  }
+
+  #collecting(collector: Collector) {
+    return (found: FoundSubject, cuts?: Cuts) => collectEvidence(this.#parts, collector, found, cuts);
+  }
+
+  async #find(names: readonly string[]) {
+    const { rows } = this.#parts;
+    const find = async (
+      name: string,
+    ): Promise<{ readonly found: readonly FoundSubject[]; readonly missing?: Omitted }> => {
+      try {
+        const subject = await findWithHistory(this.#parts, name);
+        return { found: [subject, ...(await transferredKeySubjects(rows, subject))] };
+      } catch (error) {
+        if (!(error instanceof SubjectError)) throw error;
+        return { found: [], missing: { name, reason: error.message, empty: true } };
+      }
+    };
+    const all = await mapInBatches(names, find);
+    return {
+      found: all.flatMap(({ found }) => found),
+      missing: all.flatMap(({ missing }) => missing ?? []),
+    };
+  }
+
+  async #evaluateAll(found: readonly FoundSubject[], given: BuildParts) {
+    const parts = { ...given, collect: inCallOrder(given.collect) };
+    const judge = async (
+      each: FoundSubject,
+    ): Promise<{ readonly subject?: SubjectReport; readonly omitted?: Omitted }> => {
+      // Evaluation is slow, so yield to the event loop to let other questions proceed.
+      await turn();
+      try {
+        return { subject: await subjectReport(each, parts) };
+      } catch (error) {
+        if (!(error instanceof TooManyWays || error instanceof SubjectError)) throw error;
+        return { omitted: { name: each.name, reason: error.message, empty: false } };
+      }
+    };
+    const all = await mapInBatches(found.slice(0, MAX_SUBJECTS), judge);
+    const left = found.slice(MAX_SUBJECTS).map(({ name }) => ({ name, reason: TOO_MANY, empty: false }));
+    return {
+      subjects: all.flatMap(({ subject }) => subject ?? []),
+      omitted: [...left, ...all.flatMap(({ omitted }) => omitted ?? [])],
+    };
+  }
+
+  /** Returns the derivation of one cell. Rejects like `about`, and also for an unknown actor or question. */
+  async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
+    const { collector, found, who } = await this.#openQuestion(actorId, name);
+    const collected = await this.#collecting(collector)(found);
+    const { ladder, actors } = findActors(collected, found.subject, who);
+    const { actor, standing } = ladder.placeWorst(actors);
+    const own = question === undefined ? standing : ladder.place(actor, question);
+    const cell = own.cells[own.by];
+    const { answer, how, level } = ratingOf(own);
+    const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
+      explain(own.judged, own.actor, own.by, from).map(({ others, step }) => ({
+        others,
+        steps: pathSteps(step, collected.paths),
+      }));
+    return {
+      subject: found.name,
+      actor: actorId,
+      question: own.by,
+      cell: cell.text,
+      answer: [
+        `${answer}: ${how}.`,
+        ...caveatsOf(level, found, collected, collector),
+        ...(isSafe(level) ? unsavedSecretsNotes(collected) : []),
+      ].join(' '),
+      inFull: cell.inFull,
+      paths: paths('now'),
+      ...(cell.fromNextStart && { fromNextStart: paths('nextStart') }),
+    };
+  }
+
+  /** Answers whether `who` can read a subject. Rejects like `about`, and also for an unknown actor. */
+  async ask(actorName: string, name: string): Promise<FullAnswer> {
+    const { collector, found, who } = await this.#openQuestion(actorName, name);
+    const collect = this.#collecting(collector);
+    const collected = await collect(found);
+    const named = findActors(collected, found.subject, who);
+    const { actor, standing } = named.ladder.placeWorst(named.actors);
+    const pause = () => this.#parts.admit?.(found, collected) ?? turn();
+    const audience = await audienceOf(this.#parts, this.#parts.viewer ?? found.account, collector.machine);
+    const advice = await advise({
+      ...{ ...named, found, collected, collect, pause, level: standing.level, machine: collector.machine },
+      credentials: collector.credentialsOf(found.account),
+      audience,
+    });
+    const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
+    const answer = answerOf(standing, calls, advice);
+    const log = await describeLog(this.#parts.tree);
+    // A hypothetical answer must stay short, so it has this caveat among its notes.
+    const [aboutThief, isWhatIf] = [thiefCaveats(answer.level, actor), Boolean(this.#parts.whatIf?.length)];
+    return {
+      subject: found.name,
+      actor: actor.id,
+      ...answer,
+      way: advice?.way,
+      assumed:
+        !isSafe(answer.level) && isProviderOrGovernment(named.ladder.judged, actor)
+          ? setUpAssumption(audience.setUp)
+          : undefined,
+      supposed: this.#supposed(found, collected),
+      async diagrams() {
+        await pause();
+        const changes = (await advice?.changes()) ?? [];
+        return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
+      },
+      warnings: [...this.#warnings(collector), ...log.warnings],
+      caveats: [...(isWhatIf ? [] : aboutThief), ...caveatsOf(answer.level, found, collected, collector)],
+      notes: [
+        ...(isWhatIf ? aboutThief : []),
+        ...witnessNotes(answer.noticed, log, this.#parts.now()),
+        ...supposedNotes(this.#parts.whatIf ?? [], found),
+        ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
+        ...(isSafe(answer.level) ? [] : collected.readNotes),
+        ...collected.proxyNotes,
+        ...diskNotes(found, collected),
+        ...named.notes,
+        ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),
+        ...(isSafe(answer.level) ? unsavedSecretsNotes(collected) : []),
+        ...inUseNotes(actor, standing, collector.accessPeriods),
+      ],
+    };
+  }
+
+  /** Lists who can perform an action on a key, bucket or object, or give itself permission to. */
+  whoCan(action: string, name: string): Promise<Permitted> {
+    return whoCan(this.#parts, action, name);
+  }
+
+  /** A way stands for a new key. For the operator, it is a key of the first account. */
+  async #findOrWay(name: string): Promise<FoundSubject> {
+    const { viewer = FIRST_ACCOUNT, now } = this.#parts;
+    const way = wayNamed(name);
+    return way ? waySubject(way, viewer, now()) : findWithHistory(this.#parts, name);
+  }
+
+  async #openQuestion(actorName: string, name: string) {
+    const collector = await Collector.open(this.#parts);
+    const found = {
+      ...this.#suppose(await this.#findOrWay(name)),
+      caller: await findCaller(this.#parts, actorName),
+    };
+    return { collector, found, who: collector.callers.askedParty(found) ?? actorName };
+  }
+
+  #warnings(collector: Collector): readonly string[] {
+    return [...this.#missing(collector).map(({ reason }) => reason), ...collector.warnings];
+  }
+
+  #missing({ lostDeclarations }: Collector): readonly Omitted[] {
+    return lostDeclarations.map(missingOf);
+  }
+
+  #page(collector: Collector, subjects: readonly SubjectReport[], omitted: ReportPage['omitted']) {
+    return assemblePage(this.#parts, collector, { subjects, omitted, warnings: this.#warnings(collector) });
+  }
+}

@@ -1,0 +1,136 @@
+/** Wording that the HTML and terminal reports share. */
+
+import type { Question } from '../../../custody/judge.ts';
+import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
+import { missingOptions } from './assumptions.ts';
+import { exposedText } from './exposure.ts';
+import type { SubjectKind } from './found-subject.ts';
+import { namesOf } from './party-names.ts';
+import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from './report.ts';
+
+/** Returns the level of one of the three questions. A government includes your own parties here. */
+export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
+  levelWords(levelOfVerdict(question, cells[question]), 'others');
+
+const SHORT_ID_LENGTH = 8;
+
+/** Returns a subject's first alias, else its abbreviated key id, else its full name. */
+export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'aliases' | 'name'>): string {
+  if (alias !== undefined) return alias;
+  const id = name.startsWith('arn:aws:kms:') ? name.slice(name.lastIndexOf('/') + 1) : undefined;
+  return id === undefined ? name : `key ${id.slice(0, SHORT_ID_LENGTH)}…`;
+}
+
+/** Returns an arrangement's name for readers. Its value in JSON is part of the report's format. */
+export const arrangementLabel = (name: ArrangementName): string =>
+  name === 'HSM cluster used directly' ? 'keys in HSMs, without KMS' : name;
+
+/** Names the subject's arrangement, or counts them if it has several. */
+export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
+  arrangements.length === 1
+    ? arrangements.map(arrangementLabel).join()
+    : `${arrangements.length} kinds of key`;
+
+const kindWords: Readonly<Record<SubjectKind, string>> = {
+  key: 'key',
+  bucket: 'bucket',
+  object: 'object',
+  volume: 'volume',
+  snapshot: 'snapshot',
+  resource: 'resource',
+  's3-root': 'default S3 key of the account',
+  'hsm-cluster': 'HSM cluster',
+  'hsm-key': 'key of an HSM cluster',
+};
+
+/** A description of the subject, in addition to its name. */
+export const aboutWords = (subject: SubjectReport): readonly string[] => [
+  ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindWords[subject.kind]]),
+  arrangementWords(subject),
+  ...(subject.state === undefined
+    ? []
+    : [
+        subject.state
+          .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+          .toLowerCase()
+          .replaceAll('hsm', 'HSM'),
+      ]),
+];
+
+/** Describes which HSMs imported material came from, according to their receipts. */
+export const origins = ({ events }: LineageReport): readonly string[] =>
+  events.flatMap(({ time, from, wrappedHash }) =>
+    from === undefined
+      ? []
+      : [
+          `imported ${time} from HSM ${from.hsmId} of ${from.clusterId}, by its receipt for wrapped bytes of SHA-256 ${wrappedHash}`,
+        ],
+  );
+
+/** Describes how many data keys and plaintexts a principal received. */
+export const received = ({
+  principal,
+  dataKeys,
+  plaintexts,
+}: {
+  readonly principal: string;
+  readonly dataKeys: number;
+  readonly plaintexts: number;
+}): string => `${principal}: ${dataKeys} data keys in clear, ${plaintexts} plaintexts`;
+
+/**
+ * The parties who could once have taken a copy of a material, and when. Those of the same time are listed
+ * together.
+ */
+export function exposureLines(
+  { exposed }: Pick<SubjectReport, 'exposed'>,
+  id: string,
+  nameOf = (party: string) => party,
+): readonly string[] {
+  const spans = exposed.filter(({ material }) => material === id);
+  const together = Map.groupBy(spans, (span) => exposedText([span], true));
+  return [...together].map(
+    ([when, those]) => `${those.map(({ party }) => nameOf(party)).join(', ')} ${when}`,
+  );
+}
+
+/** Describes each assumption, followed by the command that replaces it. */
+export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
+  unknown.flatMap(({ about, assumed, names, declare }) => [
+    `${about}: ${namesOf(names)}. Assumed: ${assumed}.`,
+    `  ${declare}`,
+  ]);
+
+/** Summarises the assumptions in one sentence, followed by the command that replaces them. */
+export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
+  unknown.length === 0
+    ? []
+    : [
+        `Nobody declared ${namesOf(unknown.map(({ about }) => about))}: the worst is assumed.`,
+        isForTenant
+          ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
+          : ['To declare it: lockholm custody declare', ...missingOptions(unknown).slice(0, 2)].join(' '),
+      ];
+
+/** The line above a report that answers as if the machine were off. */
+export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
+  stopped
+    ? [
+        `As if the server and the HSMs on ${host} were stopped, and nothing of them left in memory. For the answers while they run, omit --stopped.`,
+      ]
+    : [];
+
+export const UNDECLARED = 'To get a more exact answer, declare';
+export const HOW_TO_DECLARE = 'The operator runs these commands, with real names in place of NAME and LAW.';
+
+/** Describes each earlier set of declarations, with the period in which it applied. */
+export const before = (
+  { declaredBefore }: Pick<Report, 'declaredBefore'>,
+  wordsOf = (fact: string) => fact,
+): readonly string[] =>
+  declaredBefore.map(
+    ({ from, to, facts }) => `${from} to ${to}: ${facts.map(wordsOf).join('; ') || 'nothing'}`,
+  );
+
+/** The overview repeats the notes that begin with these words. */
+export const ASSUMES = 'This assumes that';

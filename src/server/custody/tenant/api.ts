@@ -1,0 +1,78 @@
+/** The custody operations of one account: those that it shares with the operator, and those of the console. */
+
+import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import type { CustodyApi } from '../../services/lockholm/index.ts';
+import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
+import { toReader } from '../compare.ts';
+import { listKeyDependents } from '../key-dependents.ts';
+import { delayedNoticeCaveats } from '../report/caveats.ts';
+import { declarationWords } from '../report/declaration-words.ts';
+import { findingsOf } from '../report/findings.ts';
+import { assumptionNotes } from '../report/overview.ts';
+import type { ReporterParts } from '../report/parts.ts';
+import { partyWords } from '../report/party-names.ts';
+import type { SubjectReport } from '../report/report.ts';
+import { Reporter } from '../report/reporter.ts';
+import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
+
+import { wayNames } from '../way-words.ts';
+import { wayNamed } from '../ways.ts';
+
+/** `sources` MUST be the view of `account`. */
+export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
+  const reporter = new Reporter(sources);
+  return {
+    ...custodyApi(sources, reporter),
+    ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
+
+    async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
+      const asked = (Stopped ? reporter.whenStopped() : reporter).supposing(WhatIf);
+      const { report, subject, readers, supposed } = await asked.describe(Subject).catch(refuseUnknown);
+      return {
+        Subject: summaryOf(subject),
+        Time: Date.parse(report.validAt.time),
+        Supposed: supposed,
+        Readers: readers.map(toReader),
+        Warnings: report.warnings,
+        Notes: [...subject.notes, ...report.custodians, ...assumedWords(report, true)],
+        Declared: report.declared.map(
+          ({ fact, by, at }) => `${declarationWords(fact)}, declared by ${by} on ${at}`,
+        ),
+        Exposures: [
+          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyWords))),
+        ],
+      };
+    },
+
+    async ListCustodyFindings({ After }) {
+      const { subjects, omitted, warnings, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
+      return {
+        Subjects: subjects.map(summaryOf),
+        Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
+          Rank: rank,
+          Title: title,
+          Text: start,
+          Actor: actor,
+          Subjects: named.map(({ name }) => name),
+        })),
+        Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
+        Warnings: warnings,
+        Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
+        Next: next,
+      };
+    },
+  };
+}
+
+function summaryOf(subject: SubjectReport): CustodySubject {
+  const way = wayNamed(subject.name);
+  return {
+    Name: subject.name,
+    Label: shortName(subject),
+    Kind: subject.kind,
+    About: way ? wayNames[way] : aboutWords(subject).join(', '),
+    Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
+  };
+}

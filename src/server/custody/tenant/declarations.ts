@@ -1,0 +1,80 @@
+/** Selects the declarations that a tenant may see. A missing declaration counts at its worst, so hiding one is safe. */
+
+import { OPERATOR, TENANT } from '../../../custody/facts.ts';
+import { accountAliases, builtInParties } from '../../../custody/names.ts';
+import { declaredFacts } from '../collect/declared.ts';
+import { People, SERVER_ROLES, UNNAMED } from '../collect/people.ts';
+import type { Declared } from '../declarations.ts';
+
+export interface Viewer {
+  readonly id: string;
+  readonly name: string;
+  /** The ids and names of all other accounts. */
+  readonly others: ReadonlySet<string>;
+  /** Every tenant can read the names of the custodians in their rules. */
+  readonly custodians?: readonly string[];
+  /** Whether a machine, user, process, place, secret, key or material belongs to another account. */
+  readonly isForeign: (name: string) => boolean;
+}
+
+/** The kinds to which the collectors give powers. */
+const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
+
+const THINGS = ['host', 'user', 'process', 'place', 'secret', 'material', 'key'];
+const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((field) => about[field] ?? []);
+
+/** Returns the declarations about the server, the viewer, and the parties that have power over either. */
+export function declarationsFor(viewer: Viewer, all: readonly Declared[]): readonly Declared[] {
+  const concerning = all.filter((fact) => !thingsIn(fact).some(viewer.isForeign));
+  const shown = visibleParties(viewer, all, concerning);
+  const isShown = ({ about: { party, account } }: Declared) =>
+    (party === undefined || shown.has(party)) &&
+    (account === undefined || accountAliases(viewer.id, viewer.name).includes(account));
+  const parties = all.filter(({ fact }) => fact === 'party');
+  // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden ones.
+  const placeholders = ROLES.flatMap((kind) => {
+    const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
+    if (hidden === undefined) return [];
+    const owner = hidden.about.owner === TENANT ? TENANT : OPERATOR;
+    return { ...hidden, declaredBy: 'the operator', about: { party: `${UNNAMED}${kind}`, kind, owner } };
+  });
+  return [...concerning.filter(isShown), ...placeholders];
+}
+
+function visibleParties(
+  viewer: Viewer,
+  all: readonly Declared[],
+  concerning: readonly Declared[],
+): ReadonlySet<string> {
+  const people = new People(declaredFacts(all));
+  const parties = people.each('party');
+  const own = people.tenantOf(viewer.id, viewer.name);
+  const isOnlyTenant =
+    !viewer.others.has(own) && parties.every(({ party, kind }) => kind !== TENANT || party === own);
+  const withPower = (facts: readonly Declared[]) =>
+    new Set(facts.flatMap((fact) => (thingsIn(fact).length > 0 ? (fact.about.party ?? []) : [])));
+  const powerful = withPower(all);
+  // A party without declared powers has those of its kind.
+  const hasRole = (kind: string, owner: string) =>
+    owner === TENANT
+      ? isOnlyTenant
+      : [...SERVER_ROLES, 'approver'].includes(kind) || kind.endsWith('-provider');
+  const byOwner = parties
+    .filter(
+      ({ party, kind, owner }) =>
+        !viewer.others.has(party) && (owner === OPERATOR || (hasRole(kind, owner) && !powerful.has(party))),
+    )
+    .map(({ party }) => party);
+  const shown = new Set([
+    ...[
+      ...builtInParties,
+      ...accountAliases(viewer.id, viewer.name),
+      ...(viewer.custodians ?? []),
+      ...byOwner,
+    ],
+    ...(viewer.others.has(own) ? [] : [own]),
+    ...withPower(concerning),
+  ]);
+  for (const party of shown) shown.add(people.owner(party) ?? party);
+  return shown;
+}

@@ -1,0 +1,82 @@
+/** A read-only view of the store that has the rows of one account. */
+
+import type { AccountId } from '../../../base/ids.ts';
+import type { ScanOptions } from '../../platform/database/contract.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import type { Table } from '../../platform/database/table.ts';
+import { bucketTable } from '../../services/s3/index.ts';
+import { encryptedTypes } from '../report/resource-subjects.ts';
+
+/** A row's owner is named by the start of its id, by its member `account`, or by the bucket that starts its id. */
+type Ownership = 'id' | 'member' | 'bucket' | 'server';
+
+const tables: Readonly<Record<Ownership, readonly string[]>> = {
+  id: [
+    ...[
+      'account',
+      'iam-name',
+      'hsm-cluster',
+      'hsm-backup',
+      'hsm-machine',
+      'export-receipt',
+      'key-store',
+      'external-key-store',
+      'store-credential',
+    ],
+    ...['key', 'material', 'import-key', 'lineage', 'alias', 'alias-by-key', 'grant', 'grant-by-grantee'],
+    ...['s3-root', 'bucket-by-account', 'public-access-block', 'volume-defaults', 'xks-proxy'],
+    ...encryptedTypes.map(({ table }) => table.name),
+  ],
+  member: ['iam', 'access-key', 'bucket', 'order-notice', 'order-disclosed'],
+  bucket: ['object', 'object-version', 'upload', 'upload-part'],
+  server: ['setting', 'custodian-rules', 'backed-up-pool', 'content-provider'],
+};
+
+/** Throws for a table that is not listed. Showing it could leak, and hiding it could turn an answer into "No". */
+function ownershipOf(table: string): Ownership {
+  const found = Object.entries(tables).find(([, names]) => names.includes(table));
+  if (found === undefined) throw new Error(`the owners of the rows of table ${table} are not defined`);
+  return found[0] as Ownership;
+}
+
+/** The part of the lineage that is keyed by hash: `arrival/<hash>/<account>/...`. */
+const ARRIVAL = 'arrival/';
+
+const refuse = (): Promise<never> => Promise.reject(new Error("a tenant's view supports only get and scan"));
+
+export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
+  const ownsBucket = async (id: string) =>
+    (await rows.get(bucketTable, id.split('/')[0] ?? ''))?.value.account === account;
+
+  function isOwn(by: Ownership, { id, value }: Stored<unknown>): boolean | Promise<boolean> {
+    if (by === 'id') return id.split('/')[id.startsWith(ARRIVAL) ? 2 : 0] === account;
+    if (by === 'member') return (value as { readonly account?: string }).account === account;
+    return by === 'server' || ownsBucket(id);
+  }
+
+  async function get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined> {
+    const by = ownershipOf(table.name);
+    const row = await rows.get(table, id);
+    return row !== undefined && (await isOwn(by, row)) ? row : undefined;
+  }
+
+  /** Fills the page with the account's rows, so that neither its length nor its cursor depends on other accounts. */
+  async function scan<T>(
+    table: Table<T>,
+    prefix: string,
+    options: ScanOptions,
+  ): Promise<readonly Stored<T>[]> {
+    const by = ownershipOf(table.name);
+    const { limit } = options;
+    const own: Stored<T>[] = [];
+    for (let range = options; ; ) {
+      const page = await rows.scan(table, prefix || (by === 'id' ? account : ''), range);
+      for (const row of page) if (await isOwn(by, row)) own.push(row);
+      const after = page[limit - 1]?.id;
+      if (after === undefined || own.length >= limit) return own.slice(0, limit);
+      range = { after, limit };
+    }
+  }
+
+  return { get, scan, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
+}

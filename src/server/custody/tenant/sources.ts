@@ -1,0 +1,170 @@
+/**
+ * Builds what a tenant's report may read: docs/internals/decisions/custody-reach.md#a-tenants-report. Each source is listed here, so a new
+ * one is a type error until it has been reviewed.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import { type AccountId, accountInArn } from '../../../base/ids.ts';
+import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { HIDDEN_ACCOUNT, type Names } from '../../../custody/names.ts';
+import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { listActions } from '../../platform/service/custodians/actions.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { clusterTable } from '../../services/cloudhsm/index.ts';
+import { lineageIds } from '../../services/kms/index.ts';
+import { bucketsByAccount } from '../../services/s3/index.ts';
+import { type ClusterParts, Clusters } from '../collect/clusters.ts';
+import type { Collected } from '../collect/collector.ts';
+import { originOf } from '../collect/issued.ts';
+import { type Declared, missingDeclarations } from '../declarations.ts';
+import { type FoundSubject, SubjectError } from '../report/found-subject.ts';
+import type { ReporterParts } from '../report/parts.ts';
+import { declarationsFor, type Viewer } from './declarations.ts';
+import { rowsOfAccount } from './rows.ts';
+
+export interface ServerSources {
+  readonly all: ReporterParts;
+  readonly clusters: ClusterParts;
+}
+
+export async function tenantSources(
+  { all, clusters }: ServerSources,
+  account: AccountId,
+): Promise<ReporterParts> {
+  const rows = rowsOfAccount(all.rows, account);
+  const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
+  const otherMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines)
+    ? clusters.otherMachine
+    : undefined;
+  const hsm = new Clusters({ ...clusters, rows, otherMachine, moreMachines: [] });
+  const entries = await all.declarationsEntries();
+  const history = await all.declarations();
+  const declared = [all.declared, ...history.map(({ facts }) => facts)].flat();
+  const viewer = await viewerOf(all, account, await hsm.names(), await idParts(rows, declared));
+  const shown = history.map((entry) => ({
+    ...entry,
+    event: '',
+    facts: declarationsFor(viewer, entry.facts),
+  }));
+  return {
+    rows,
+    hsm,
+    viewer: account,
+    approvedActions: () => listActions(all.rows, account),
+    now: all.now,
+    machine: all.machine,
+    isNode: all.isNode,
+    domainKeys: all.domainKeys,
+    sessionKeysSince: all.sessionKeysSince,
+    isDevFolder: all.isDevFolder,
+    warnings: all.warnings,
+    erasurePending: all.erasurePending,
+    isBucketKeyOpen: all.isBucketKeyOpen,
+    backups: async () =>
+      (await all.backups()).map(({ hsmImages: _, remoteImages: _remote, ...backup }) => ({
+        ...backup,
+        path: '',
+      })),
+    declared: declarationsFor(viewer, all.declared),
+    declarations: async () =>
+      shown.filter((entry, i) => !isDeepStrictEqual(entry, { ...shown[i - 1], from: entry.from })),
+    declarationsEntries: () => missingDeclarations(entries, history),
+    async keyOutputs(arn) {
+      const { ciphertexts, dataKeys, plaintexts } = await all.keyOutputs(arn);
+      return {
+        ciphertexts,
+        dataKeys: countsFor(account, dataKeys),
+        plaintexts: countsFor(account, plaintexts),
+      };
+    },
+    checksNoSignatures: all.checksNoSignatures,
+    deliveries: async (topic) => deliveriesFor(account, await all.deliveries(topic)),
+    // A tenant learns the journal's size only from the checkpoint, which is public.
+    tree: all.tree,
+    journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
+    admit: async (found, collected) => {
+      requireJudgeable(found, collected);
+      await yieldIfDue();
+    },
+  };
+}
+
+/** An evaluation holds up all other questions, and its time grows faster than these two numbers, which tenants control. */
+const MAX_FACTS = 500;
+const MAX_OUTSIDERS = 20;
+
+function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Collected): void {
+  if (under.some(({ key }) => key !== undefined && key.account !== account))
+    throw new SubjectError(
+      `${name} is under a key of another account: ask that account about the key, or ask the operator`,
+    );
+  const outsiders = facts.facts.filter((fact) => fact.fact === 'party' && fact.kind === 'other-account');
+  if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_OUTSIDERS)
+    throw new SubjectError(
+      `${name} involves too many keys or people: ask about single objects, or ask the operator`,
+    );
+}
+
+/** Names another account's caller by its account only, as the owner's log does. */
+function callerFor(account: AccountId, arn: string): string {
+  const owner = accountInArn(arn);
+  return owner === '' || owner === account ? arn : `arn:aws:iam::${owner}:root`;
+}
+
+function countsFor(account: AccountId, counts: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
+  const sums = new Map<string, number>();
+  for (const [arn, count] of counts) {
+    const caller = callerFor(account, arn);
+    sums.set(caller, (sums.get(caller) ?? 0) + count);
+  }
+  return sums;
+}
+
+/** Omits the credentials of other accounts, and hides which of those accounts received something. */
+function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly Delivery[] {
+  const isForeign = (name: string) => ![name, account].includes(originOf(name));
+  return all.flatMap((delivery) => {
+    const { holder, of, first, last } = delivery;
+    if (isForeign(of)) return holder === UNKNOWN_HOLDER ? { holder, of: '', first, last } : [];
+    return isForeign(holder) ? { ...delivery, holder: HIDDEN_ACCOUNT } : delivery;
+  });
+}
+
+/** Names that end in the id of something that an account owns. */
+const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
+
+/** Returns the ids of the account's keys, materials, clusters and buckets, if a declaration could name one. */
+async function idParts(rows: Rows, declared: readonly Declared[]): Promise<ReadonlySet<string>> {
+  const parts = new Set<string>();
+  if (!declared.some(({ about }) => Object.values(about).some((name) => OWNED.test(name)))) return parts;
+  for (const table of [lineageIds, clusterTable.as<object>(), bucketsByAccount.as<object>()])
+    for await (const { id } of scanAll(rows, table, '')) for (const part of id.split('/')) parts.add(part);
+  return parts;
+}
+
+async function viewerOf(
+  all: ReporterParts,
+  id: AccountId,
+  hsms: Names,
+  ids: ReadonlySet<string>,
+): Promise<Viewer> {
+  const accounts = await listAccounts(all.rows);
+  const machine = await all.machine();
+  const own = [machine, ...(machine.nodes?.ever ?? [])].flatMap(({ host, user }) => [host, user]);
+  const flat = (names: Names): readonly string[] => Object.values(names).flat();
+  const foreign = new Set(flat(await all.hsm.names())).difference(
+    new Set([...flat(hsms), ...own, ...(machine.volumeMachines ?? [])]),
+  );
+  return {
+    id,
+    name: accounts.find((each) => each.id === id)?.name ?? '',
+    custodians: (await getRules(all.rows))?.rules.people.map(({ name }) => name) ?? [],
+    others: new Set(accounts.flatMap((each) => (each.id === id ? [] : [each.id, each.name]))),
+    isForeign: (name) =>
+      foreign.has(name) ||
+      (OWNED.test(name) && !name.endsWith(`:${id}`) && !ids.has(name.split(/[:/]/).at(-1) ?? '')),
+  };
+}

@@ -1,0 +1,159 @@
+/**
+ * Answers custody questions on a thread of their own (docs/internals/decisions/taking-turns.md). An evaluation can take a second
+ * and cannot be interrupted. The thread has no state of the server: it asks the front for each row and fact.
+ */
+import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
+import { programFile } from '../../../base/program-file.ts';
+import { asParty, currentParty, SERVER } from '../../../base/scheduling/party.ts';
+import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { PendingCalls } from '../../../base/wire/pending-calls.ts';
+import {
+  type Calls,
+  callsOf,
+  type Failure,
+  type FromThread,
+  type FrontCall,
+  type FrontSources,
+  type Operations,
+  type Outcome,
+  type Part,
+  type Question,
+  readingsOf,
+  type ThreadOptions,
+  type ToThread,
+} from './messages.ts';
+
+/** The thread ends, and frees its memory, after this long without a question. */
+const IDLE_MS = 15 * 60_000;
+/** Beyond this heap the thread ends, and its open questions fail. The next question starts a new one. */
+const resourceLimits = { maxOldGenerationSizeMb: 1024 };
+/** A message is copied without yielding, so a long list is sent in parts. */
+const ITEMS_PER_MESSAGE = 100;
+
+interface Running extends Pick<ThreadOptions, 'signal'> {
+  readonly worker: Worker;
+  readonly blockingPort: MessagePort;
+}
+
+export class CustodyThread {
+  readonly #sources: FrontSources;
+  readonly #calls: Calls;
+  readonly #questions = new PendingCalls<unknown>();
+  /** The errors of the sources, so that a question fails with the original one. */
+  readonly #errors = new LruCache<unknown>({ bytes: MIB, entries: 1000, sizeOf: smallValue });
+  #running: Running | undefined;
+  #idle: NodeJS.Timeout | undefined;
+
+  constructor(sources: FrontSources) {
+    this.#sources = sources;
+    this.#calls = callsOf(sources);
+  }
+
+  /** Answers from the view of `account`, or from the operator's if it is undefined. Starts the thread if necessary. */
+  async answer<N extends keyof Operations>(
+    account: AccountId | undefined,
+    name: N,
+    input: Parameters<Operations[N]>[0],
+  ): Promise<Awaited<ReturnType<Operations[N]>>> {
+    clearTimeout(this.#idle);
+    this.#running ??= asParty(SERVER, () => this.#start());
+    const running = this.#running;
+    const question = { is: 'question', party: currentParty(), account, name, input } as const;
+    try {
+      const output = await this.#questions.start((id) => this.#send(running.worker, { ...question, id }));
+      return output as Awaited<ReturnType<Operations[N]>>;
+    } finally {
+      clearTimeout(this.#idle);
+      if (this.#questions.size === 0) this.#idle = setTimeout(() => this.#end(running), IDLE_MS).unref();
+    }
+  }
+
+  #start(): Running {
+    const { all, clusters } = this.#sources;
+    const { port1, port2 } = new MessageChannel();
+    const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const { otherMachine, moreMachines } = clusters;
+    const workerData: ThreadOptions = {
+      isNode: all.isNode,
+      otherMachine,
+      moreMachines,
+      blockingPort: port2,
+      signal,
+    };
+    const options = {
+      workerData,
+      transferList: [port2],
+      execArgv: [],
+      env: {},
+      name: 'custody',
+      resourceLimits,
+    };
+    const worker = new Worker(programFile('server/custody/thread/worker'), options);
+    const running = { worker, blockingPort: port1, signal };
+    worker.on('message', (message: FromThread) => {
+      if (message.is === 'outcome') this.#settle(message);
+      else void asParty(message.party, () => this.#serve(message, running));
+    });
+    worker.on('error', (error: Error) => this.#end(running, error));
+    worker.on('exit', () => this.#end(running));
+    worker.unref();
+    return running;
+  }
+
+  #end(running: Running, error = new Error('the thread that answers custody questions ended')): void {
+    if (this.#running !== running) return;
+    this.#running = undefined;
+    this.#questions.rejectAll(() => error);
+    running.blockingPort.close();
+    void running.worker.terminate();
+  }
+
+  #send(to: Worker | MessagePort, message: Question | Outcome | Part): void {
+    to.postMessage({ ...message, readings: readingsOf(this.#sources) } satisfies ToThread, []);
+  }
+
+  async #serve({ is, id, name, args }: FrontCall, { worker, blockingPort, signal }: Running): Promise<void> {
+    const to = is === 'call' ? worker : blockingPort;
+    try {
+      // A blocked thread answers no party, so it does not wait for the turn of one.
+      if (is === 'call') await yieldIfDue();
+      let value: unknown = await Reflect.apply(this.#calls[name], undefined, args);
+      if (is === 'call' && Array.isArray(value)) value = await this.#sendParts(worker, id, [...value]);
+      this.#send(to, { is: 'outcome', id, value });
+    } catch (error) {
+      this.#errors.set(String(id), error);
+      const tlog = error instanceof TlogError ? error.code : undefined;
+      this.#send(to, { is: 'outcome', id, failure: { of: 'front', id, message: messageOf(error), tlog } });
+    }
+    if (is === 'call') return;
+    Atomics.store(signal, 0, 1);
+    Atomics.notify(signal, 0);
+  }
+
+  /** Returns the items that are left for the outcome. */
+  async #sendParts(to: Worker, id: number, all: readonly unknown[]): Promise<readonly unknown[]> {
+    for (let at = 0; ; at += ITEMS_PER_MESSAGE) {
+      await yieldIfDue();
+      const items = all.slice(at, at + ITEMS_PER_MESSAGE);
+      if (at + items.length === all.length) return items;
+      this.#send(to, { is: 'part', id, items });
+    }
+  }
+
+  #settle({ id, value, failure }: Outcome): void {
+    const question = this.#questions.take(id);
+    if (failure === undefined) question?.resolve(value);
+    else question?.reject(this.#errorOf(failure) as Error);
+  }
+
+  #errorOf(failure: Failure): unknown {
+    if (failure.of === 'front') return this.#errors.get(String(failure.id)) ?? new Error(failure.message);
+    return failure.of === 'thread'
+      ? failure.error
+      : new ServiceError(failure.code, failure.message, failure.fault);
+  }
+}

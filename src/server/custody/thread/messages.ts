@@ -1,0 +1,120 @@
+/** The messages between the front and the thread that answers custody questions. */
+import type { MessagePort } from 'node:worker_threads';
+import type { AccountId } from '../../../base/ids.ts';
+import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
+import { untypedTable } from '../../platform/database/table.ts';
+import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
+import type { ClusterParts } from '../collect/clusters.ts';
+import type { Permitted } from '../collect/who-can.ts';
+import type { ReporterParts } from '../report/parts.ts';
+
+/** The members that a tenant's view or a question adds. */
+type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
+
+/** The sources in the front. None is optional, so that a new one is a type error until the thread has it too. */
+export interface FrontSources {
+  readonly all: Required<Omit<ReporterParts, Added | 'hsm'>>;
+  readonly clusters: Required<ClusterParts>;
+}
+
+/** Returns the functions that the thread can call. Their arguments and results MUST be plain data. */
+export function callsOf({ all, clusters }: FrontSources) {
+  const { rows, journal, tree } = all;
+  return {
+    ...clusters,
+    ...all,
+    clusterMachine: clusters.machine,
+    declared: () => all.declared,
+    get: (table: TableName, id: string) => rows.get(untypedTable(table), id),
+    scan: (table: TableName, prefix: string, options: ScanOptions) =>
+      rows.scan(untypedTable(table), prefix, options),
+    journalSize: () => journal.size,
+    catchUp: () => journal.catchUp(),
+    async entryAt(index: number) {
+      for await (const entry of journal.read(index)) return entry;
+      return undefined;
+    },
+    confirmed: () => tree.confirmed(),
+    sign: tree.sign.bind(tree),
+  };
+}
+
+type Members = ReturnType<typeof callsOf>;
+export type Calls = {
+  [N in keyof Members as Members[N] extends (...args: never[]) => unknown ? N : never]: Members[N];
+};
+
+/** The operations of the thread. Only the operator may call `WhoCan`, and tenants have some that the operator lacks. */
+export type Operations = {
+  [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
+} & {
+  WhoCan(input: { readonly action: string; readonly subject: string }): Promise<Permitted>;
+};
+
+export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
+  readonly isNode: boolean | undefined;
+  readonly moreMachines: readonly string[];
+  /** The reply to a blocking call arrives on this port, and then the first integer of `signal` becomes 1. */
+  readonly blockingPort: MessagePort;
+  readonly signal: Int32Array<SharedArrayBuffer>;
+}
+
+/** An error loses its class on the way to another thread. */
+export type Failure =
+  | {
+      readonly of: 'front';
+      readonly id: number;
+      readonly message: string;
+      readonly tlog: 'malformed' | 'mismatch' | undefined;
+    }
+  | {
+      readonly of: 'service';
+      readonly code: string;
+      readonly message: string | undefined;
+      readonly fault: 'client' | 'server';
+    }
+  | { readonly of: 'thread'; readonly error: unknown };
+
+export interface Outcome {
+  readonly is: 'outcome';
+  readonly id: number;
+  readonly value?: unknown;
+  readonly failure?: Failure;
+}
+
+export interface Question {
+  readonly is: 'question';
+  readonly id: number;
+  readonly party: string;
+  /** Undefined for the operator. */
+  readonly account: AccountId | undefined;
+  readonly name: keyof Operations;
+  readonly input: unknown;
+}
+
+export interface FrontCall {
+  readonly is: 'call' | 'blocking call';
+  readonly id: number;
+  readonly party: string;
+  readonly name: keyof Calls;
+  readonly args: readonly unknown[];
+}
+
+/** The first items of a long list. The outcome of the call has the rest. */
+export interface Part {
+  readonly is: 'part';
+  readonly id: number;
+  readonly items: readonly unknown[];
+}
+
+/** Returns the small facts that the report reads often. Each message to the thread has their present values. */
+export const readingsOf = ({ all }: FrontSources) => ({
+  now: all.now(),
+  sessionKeysSince: all.sessionKeysSince(),
+  isDevFolder: all.isDevFolder(),
+  checksNoSignatures: all.checksNoSignatures(),
+});
+export type Readings = ReturnType<typeof readingsOf>;
+
+export type ToThread = (Question | Outcome | Part) & { readonly readings: Readings };
+export type FromThread = FrontCall | Outcome;

@@ -1,0 +1,91 @@
+/** The sources of the report as its thread sees them: each one calls the front. */
+
+import { encodedSize } from '../../../base/aws/paging.ts';
+import { LruCache, MIB } from '../../../base/lru-cache.ts';
+import type { ScanOptions } from '../../platform/database/contract.ts';
+import type { ReadTable, Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { Clusters } from '../collect/clusters.ts';
+import type { ServerSources } from '../tenant/sources.ts';
+import type { Calls, FrontSources, Readings, ThreadOptions } from './messages.ts';
+
+export interface FrontCalls {
+  /** The result returns the value that the front sent with its last message. */
+  reading<N extends keyof Readings>(name: N): () => Readings[N];
+  later<N extends keyof Calls>(
+    name: N,
+  ): (...args: Parameters<Calls[N]>) => Promise<Awaited<ReturnType<Calls[N]>>>;
+  /** The result stops this thread until the front has replied. It is for the sources that return no promise. */
+  blocking<N extends keyof Calls>(name: N): (...args: Parameters<Calls[N]>) => ReturnType<Calls[N]>;
+}
+
+export function remoteSources(
+  front: FrontCalls,
+  { isNode, otherMachine, moreMachines }: ThreadOptions,
+): ServerSources {
+  const { reading, later, blocking } = front;
+  const now = reading('now');
+  const rows = remoteRows(front);
+  const clusters: FrontSources['clusters'] = {
+    ...{ rows, now, otherMachine, moreMachines },
+    stateOf: blocking('stateOf'),
+    isUnattended: blocking('isUnattended'),
+    isOtherHere: blocking('isOtherHere'),
+    machine: later('clusterMachine'),
+    copied: later('copied'),
+    serverBackups: later('serverBackups'),
+    recordExports: later('recordExports'),
+  };
+  const all: FrontSources['all'] & Pick<ServerSources['all'], 'hsm'> = {
+    ...{ rows, now, isNode, hsm: new Clusters(clusters) },
+    get declared() {
+      return blocking('declared')();
+    },
+    sessionKeysSince: reading('sessionKeysSince'),
+    isDevFolder: reading('isDevFolder'),
+    isBucketKeyOpen: blocking('isBucketKeyOpen'),
+    checksNoSignatures: reading('checksNoSignatures'),
+    machine: later('machine'),
+    declarations: later('declarations'),
+    declarationsEntries: later('declarationsEntries'),
+    backups: later('backups'),
+    domainKeys: later('domainKeys'),
+    warnings: later('warnings'),
+    erasurePending: later('erasurePending'),
+    keyOutputs: later('keyOutputs'),
+    deliveries: later('deliveries'),
+    permissionsChangedAt: later('permissionsChangedAt'),
+    journal: {
+      get size() {
+        return blocking('journalSize')();
+      },
+      catchUp: later('catchUp'),
+      async *read(from) {
+        for (let entry = await later('entryAt')(from); entry; entry = await later('entryAt')(entry.index + 1))
+          yield entry;
+      },
+    },
+    tree: {
+      confirmed: later('confirmed'),
+      sign: async (...args) => Buffer.from(await later('sign')(...args)),
+    },
+  };
+  return { all, clusters };
+}
+
+const refuse = (): Promise<never> =>
+  Promise.reject(new Error('the custody thread supports only get and scan'));
+
+function remoteRows({ later }: FrontCalls): Rows {
+  /** Every read goes to the front. An unchanged row stays the same object, so that its policies are compiled once. */
+  const known = new LruCache<Stored<unknown>>({ bytes: 16 * MIB, sizeOf: encodedSize });
+
+  async function get<T>({ name }: ReadTable<T>, id: string): Promise<Stored<T> | undefined> {
+    const row = await later('get')(name, id);
+    return row && (known.getOrCreate(`${name} ${id} ${row.mac}`, () => row) as Stored<T>);
+  }
+
+  const scan = <T>({ name }: ReadTable<T>, prefix: string, options: ScanOptions) =>
+    later('scan')(name, prefix, options) as Promise<readonly Stored<T>[]>;
+
+  return { get, scan, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
+}

@@ -1,0 +1,91 @@
+/** The thread that answers custody questions. client.ts starts it. */
+import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { ServiceError } from '../../../base/errors.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { asParty, currentParty } from '../../../base/scheduling/party.ts';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { PendingCalls } from '../../../base/wire/pending-calls.ts';
+import { custodyApi, refuseUnknown } from '../api.ts';
+import { Reporter } from '../report/reporter.ts';
+import { tenantApi } from '../tenant/api.ts';
+import { tenantSources } from '../tenant/sources.ts';
+import type {
+  Failure,
+  FromThread,
+  Operations,
+  Outcome,
+  Question,
+  Readings,
+  ThreadOptions,
+  ToThread,
+} from './messages.ts';
+import { type FrontCalls, remoteSources } from './remote-sources.ts';
+
+const port = assertDefined(parentPort ?? undefined, 'port');
+const options = workerData as ThreadOptions;
+/** Each call has the items of its result that have arrived in parts. */
+const calls = new PendingCalls<Outcome, unknown[]>();
+const send = (message: FromThread): void => port.postMessage(message);
+/** The failure in the front that each error stands for. */
+const frontFailures = new WeakMap<object, Failure>();
+let readings: Readings;
+
+function valueIn({ value, failure }: Outcome): never {
+  if (failure?.of !== 'front') return value as never;
+  const error = failure.tlog ? new TlogError(failure.tlog, failure.message) : new Error(failure.message);
+  frontFailures.set(error, failure);
+  throw error;
+}
+
+const front: FrontCalls = {
+  reading: (name) => () => readings[name],
+  later:
+    (name) =>
+    (...args) =>
+      calls.start((id) => send({ is: 'call', id, party: currentParty(), name, args }), []).then(valueIn),
+  blocking:
+    (name) =>
+    (...args) => {
+      const { blockingPort, signal } = options;
+      Atomics.store(signal, 0, 0);
+      send({ is: 'blocking call', id: 0, party: currentParty(), name, args });
+      // The notification of the previous call can arrive late, and must not end this wait.
+      while (Atomics.load(signal, 0) === 0) Atomics.wait(signal, 0, 0);
+      return valueIn(assertDefined(receiveMessageOnPort(blockingPort), 'reply').message);
+    },
+};
+
+const sources = remoteSources(front, options);
+const reporter = new Reporter(sources.all);
+const ofOperator: Partial<Operations> = {
+  ...custodyApi(sources.all, reporter),
+  WhoCan: ({ action, subject }) => reporter.whoCan(action, subject).catch(refuseUnknown),
+};
+
+async function answer({ id, account, name, input }: Question): Promise<void> {
+  try {
+    const operations: Partial<Operations> =
+      account === undefined ? ofOperator : tenantApi(await tenantSources(sources, account), account);
+    send({ is: 'outcome', id, value: await assertDefined(operations[name], 'operation')(input as never) });
+  } catch (error) {
+    send({ is: 'outcome', id, failure: failureOf(error) });
+  }
+}
+
+function failureOf(error: unknown): Failure {
+  if (error instanceof ServiceError)
+    return { of: 'service', code: error.code, message: error.wireMessage, fault: error.fault };
+  return frontFailures.get(error as object) ?? { of: 'thread', error };
+}
+
+port.on('message', (message: ToThread) => {
+  readings = message.readings;
+  if (message.is === 'question') void asParty(message.party, () => answer(message));
+  else if (message.is === 'part') calls.detailsOf(message.id)?.push(...message.items);
+  else {
+    const call = calls.take(message.id);
+    call?.resolve(
+      call.details.length === 0 ? message : { ...message, value: call.details.concat(message.value) },
+    );
+  }
+});

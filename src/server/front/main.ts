@@ -1,0 +1,127 @@
+/** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
+
+import { EarlierFormError } from '../../base/earlier-form.ts';
+import { ServiceError } from '../../base/errors.ts';
+import { DataFolderError } from '../../base/files/data-folder.ts';
+import { diskFull, releaseStartReserve } from '../../base/files/disk-space.ts';
+import { TlsError } from '../../base/files/trust/material.ts';
+import { JsonLog } from '../../base/log.ts';
+import { isDiskFull } from '../../base/outage.ts';
+import { EngineError } from '../../keys/engine/protocol/messages.ts';
+import { VolumeClient } from '../../keys/volume-host/client.ts';
+import { BackupError, RolledBackError } from '../backup/errors.ts';
+import { InitError } from '../operator/init/error.ts';
+import { JournalError } from '../platform/audit/contract.ts';
+import { BucketError } from '../platform/bucket/errors.ts';
+import { DATABASE_WAIT_MS, StoreError } from '../platform/database/contract.ts';
+import { RowError } from '../platform/database/rows-contract.ts';
+import { SealClient } from '../seal/client.ts';
+import { DomainError } from '../seal/domain-keys/errors.ts';
+import { LiveSettings } from '../settings/live.ts';
+import { freezeSettings, type Settings } from '../settings/settings.ts';
+import { ListenError } from '../startup/endpoint.ts';
+import { DRILL_ARGUMENT, exitWithParent, FATAL_EXIT, listenToSupervisor } from '../startup/ipc.ts';
+import { EnginePairs } from './engines.ts';
+import { Front } from './front.ts';
+import { holdSingleServer } from './held.ts';
+import { createHsmHosts } from './hosts.ts';
+import { isWorthWaiting, waitForDatabase } from './postgres.ts';
+import type { ServingFront } from './services.ts';
+
+/** Errors that a restart does not solve, because the operator must act first. */
+const REFUSALS = [
+  BucketError,
+  BackupError,
+  DataFolderError,
+  StoreError,
+  JournalError,
+  RowError,
+  DomainError,
+  EarlierFormError,
+  ListenError,
+  TlsError,
+  InitError,
+  ServiceError,
+];
+
+exitWithParent();
+const pairs = new EnginePairs();
+const volumeHost = new VolumeClient(() => hasLocalHosts() && supervisor.volumeHostWanted());
+const seal = new SealClient((id, request) => supervisor.seal(id, request));
+let front: Front | undefined;
+
+const supervisor = listenToSupervisor({
+  engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
+  silent: (lane, silent) => pairs.watch.silent(lane, silent),
+  hsmHost: (socket) => hsmHost.local?.attach(socket),
+  volumeHost: (socket) => volumeHost.attach(socket),
+  reloaded: async (reloaded) => {
+    // This message may arrive together with the initial settings, before `live` exists.
+    await supervisor.settings;
+    void live.take(reloaded, log);
+    log.level = live.current.logLevel;
+  },
+  seal: (id, answer) => seal.answered(id, answer),
+  drain: (isStop) => void drain(isStop),
+});
+const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
+const live = new LiveSettings(settings, () => supervisor.reload());
+const isDrill = process.argv[2] === DRILL_ARGUMENT;
+// The log names damaged objects, and a drill reports only counts.
+const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
+const hsmHost = createHsmHosts(settings, () => supervisor.hsmHostWanted(), log);
+pairs.onLost = (lane) => supervisor.pairLost(lane);
+
+/** A node of several keeps nothing on its disk, so it must not start a host, even if the rows name volumes. */
+function hasLocalHosts(): boolean {
+  return settings.store === null;
+}
+
+async function halt({ message }: Error): Promise<void> {
+  log.error('the node stops', { reason: message });
+  await supervisor.refused(message);
+  // Calls in progress get 503, which clients retry on another node.
+  await front?.drain(2 * DATABASE_WAIT_MS);
+  process.exit(FATAL_EXIT);
+}
+
+/** The next front of a node is held at the gate. That of a single server starts on the data that replaces its own. */
+async function holdAndRestart(error: RolledBackError): Promise<void> {
+  // The hosts of a single server that has served still have its files open.
+  if (hasLocalHosts() && supervisor.wasReady())
+    return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
+  if (hasLocalHosts()) await holdSingleServer(error, settings, log);
+  process.exit(1);
+}
+
+async function drain(isStop: boolean): Promise<void> {
+  const graceMs = settings.drainTimeout * 1000;
+  if (!isStop) await front?.close(graceMs);
+  else if (front !== undefined) await supervisor.stopped(await front.stop(graceMs));
+  process.exit(0);
+}
+
+async function drill(restored: ServingFront): Promise<void> {
+  await (await import('./drill-reads.ts')).readAll(restored, supervisor.drill);
+}
+
+const wasReady = supervisor.wasReady();
+try {
+  releaseStartReserve(settings.data);
+  if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
+  front = await Front.start(
+    live,
+    { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
+    log,
+    isDrill ? drill : undefined,
+  );
+  if (front !== undefined) supervisor.ready(front.addresses);
+} catch (thrown) {
+  if (thrown instanceof RolledBackError) await holdAndRestart(thrown);
+  const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
+  const refusal = REFUSALS.some((kind) => error instanceof kind);
+  log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
+  if (settings.store !== null && isWorthWaiting(error, wasReady)) process.exit(1);
+  if (refusal || isDrill) await supervisor.refused((error as Error).message);
+  process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
+}

@@ -1,0 +1,119 @@
+/** Starts the comparison of deciding rows with the journal: docs/internals/decisions/fresh-rows.md. */
+
+import { DAY_MS } from '../../base/clock.ts';
+import { repeat, repeatSerially } from '../../base/scheduling/repeat.ts';
+import { declarationTable } from '../custody/declarations.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import { accountTable } from '../platform/auth/accounts.ts';
+import type { Leader } from '../platform/database/leader.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
+import { settingTable, type Table } from '../platform/database/table.ts';
+import { actionTable } from '../platform/service/custodians/actions.ts';
+import { rulesTable } from '../platform/service/custodians/rules.ts';
+import { sharedSettingsTable } from '../settings/shared-row.ts';
+import type { StartContext } from '../settings/start-context.ts';
+
+/** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
+const NEEDED_TO_ACCEPT = [
+  settingTable,
+  sharedSettingsTable,
+  accountTable,
+  declarationTable,
+  rulesTable,
+  actionTable,
+];
+
+interface CheckedFront extends StartContext {
+  readonly freshRows: FreshRows;
+  readonly leader: Leader;
+  readonly postgres: PostgresStore | undefined;
+}
+
+const COMPARE_TICK_MS = 10_000;
+const SAVE_TICK_MS = 1000;
+
+/**
+ * Compares the rows that the rest of a start needs. `laterTables` are those among them that this folder cannot import.
+ * Call it after `domain.start`.
+ */
+export async function checkRowsAtStart(
+  freshRows: FreshRows,
+  laterTables: readonly Table<object>[],
+  isRestored: boolean,
+): Promise<void> {
+  if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
+  await freshRows.holdIfIncomplete();
+  await freshRows.compare([...NEEDED_TO_ACCEPT, ...laterTables]);
+}
+
+/**
+ * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows that it
+ * names. If three ticks pass without one, no deciding row is used until the journal has been read. Returns how to stop.
+ */
+export function followJournal(
+  { log, tables }: FreshRows,
+  rows: FrontRows,
+  report: (error: Error) => void,
+  tickMs = COMPARE_TICK_MS,
+): () => Promise<void> {
+  log.onChange = (changes) => rows.invalidate(changes);
+  const awaitOverdue = () =>
+    repeat(3 * tickMs, () => {
+      for (const { name } of tables) log.markBehind(name);
+      rows.clearCache();
+    });
+  let stopAwaiting = awaitOverdue();
+  const stopping = new AbortController();
+  const following = repeatSerially({ tickMs, report }, stopping.signal, async () => {
+    await log.catchUp();
+    stopAwaiting();
+    stopAwaiting = awaitOverdue();
+  });
+  return () => {
+    stopping.abort();
+    return following.then(() => stopAwaiting());
+  };
+}
+
+/** Compares all rows in the background, now and daily. The leader also stores snapshots. */
+export function watchRows({ log, closing, freshRows, leader }: CheckedFront): void {
+  const report = (error: Error) => log.warn('rows could not be compared with the audit log', { error });
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  let compared = Number.NEGATIVE_INFINITY;
+  const comparing = repeatSerially({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
+    await freshRows.holdIfIncomplete();
+    await freshRows.recheck();
+    if (performance.now() - compared < DAY_MS) return;
+    await freshRows.compare(freshRows.tables, signal);
+    compared = performance.now();
+  });
+  closing.defer(() => {
+    stopping.abort();
+    return comparing;
+  });
+  closing.defer(
+    leader.whileLeading((term) => {
+      const saving = repeatSerially(
+        { tickMs: SAVE_TICK_MS, report: notSaved(log) },
+        term.signal,
+        async () => {
+          if (freshRows.log.isFarBehind) await freshRows.log.catchUp();
+          if (freshRows.log.isSaveDue) await freshRows.log.save();
+        },
+      );
+      return () => saving;
+    }),
+  );
+}
+
+/** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
+export async function saveRowStates({ log, freshRows, postgres }: CheckedFront) {
+  if (postgres !== undefined) return;
+  const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
+  await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));
+}
+
+const notSaved = (log: StartContext['log']) => (error: unknown) =>
+  log.warn('the states of rows were not stored, so the next start reads more of the audit log', { error });

@@ -1,0 +1,61 @@
+/** Records the times from which the journal may lack events, for the operator and every account: docs/internals/formats/history.md. */
+
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
+import { rootArn } from '../../../base/ids.ts';
+import { GAPS_ROW } from '../../platform/audit/fresh-rows/row-log.ts';
+import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { consoleKeyTable } from '../../platform/auth/console-sessions.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Queryable } from '../../platform/database/postgres/database.ts';
+import type { PendingGap } from '../../platform/database/postgres/gate.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges, settingTable } from '../../platform/database/table.ts';
+import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
+
+export type Gap = PendingGap;
+
+const gapsTable = settingTable.as<{ readonly gaps: readonly Gap[] }>();
+const KEPT = 100;
+
+/** Returns the latest gaps, oldest first. */
+export const listGaps = async (rows: Pick<Rows, 'get'>): Promise<readonly Gap[]> =>
+  (await rows.get(gapsTable, GAPS_ROW))?.value.gaps ?? [];
+
+/** Journals a gap, unless another node has. It also ends all console sessions, because a sign-out may be lost. */
+export async function recordGap(
+  gap: Gap,
+  database: Queryable,
+  rows: Rows,
+  events: EventParts,
+): Promise<void> {
+  const { number, from, to, isRolledForward } = gap;
+  const facts = { number, from: isoTime(from), to: isoTime(to), rolledForward: isRolledForward };
+  await retryConflicts(async () => {
+    const before = await rows.get(gapsTable, GAPS_ROW);
+    const { gaps = [] } = before?.value ?? {};
+    if (gaps.some((known) => known.number > number || (known.number === number && known.to >= to))) return;
+    const copies = await Array.fromAsync(scanAll(rows, accountTable, ''), ({ value: { id } }) =>
+      encodeServerEvent(events, JOURNAL_GAP, facts, [rootArn(id)], id),
+    );
+    const all = [...gaps.filter((known) => known.number !== number), gap].slice(-KEPT);
+    const change = joinChanges(
+      gapsTable.upsert(GAPS_ROW, before, { gaps: all }),
+      await Array.fromAsync(scanAll(rows, consoleKeyTable, ''), (row) => consoleKeyTable.delete(row)),
+    );
+    await commitWithEvent(events, { ...encodeServerEvent(events, JOURNAL_GAP, facts), copies }, (event) =>
+      rows.commit({ ...change, event }),
+    );
+  });
+  await database.query("UPDATE lockholm.head SET gap = NULL WHERE gap - 'mac' = $1", [JSON.stringify(gap)]);
+}
+
+/** Returns warnings for custody reports, which rely on the journal for what left the server. */
+export async function gapWarnings(rows: Rows): Promise<readonly string[]> {
+  const last = (await listGaps(rows)).at(-1);
+  if (last === undefined) return [];
+  return [
+    `The database has lost events, last between ${isoTime(last.from)} and ${isoTime(last.to)}. This report may omit what they recorded.`,
+  ];
+}

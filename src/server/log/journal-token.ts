@@ -1,0 +1,16 @@
+/** Lets commands read a journal that is not in the data folder. */
+import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { journalTokenPath } from '../../base/files/data-files.ts';
+import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import type { BlockJournal } from '../platform/audit/journal/journal.ts';
+import { readJournal } from './operations/read-journal.ts';
+
+/** Writes a token to the data folder, and returns the operation that reads the journal for a caller who has it. */
+export async function offerJournal(journal: BlockJournal, data: string, closing: AsyncDisposableStack) {
+  const token = randomBytes(32).toString('hex');
+  await replaceFileDurably(journalTokenPath(data), token, 0o600);
+  closing.defer(() => rm(journalTokenPath(data), { force: true }));
+  const stopping = closing.adopt(new AbortController(), (running) => running.abort());
+  return readJournal(journal, token, stopping.signal);
+}

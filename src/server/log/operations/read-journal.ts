@@ -1,0 +1,77 @@
+import { hash, timingSafeEqual } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { count, flag, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { MIB } from '../../../base/lru-cache.ts';
+import { envelopeIncludes } from '../../platform/audit/entry.ts';
+import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+
+const PAGE_BYTES = 4 * MIB;
+const WAIT_MS = 20_000;
+const POLL_MS = 500;
+const OWN_EVENT = '"name":"ReadJournal"';
+
+const input = structure(
+  {
+    /** The content of a file in the data folder. Staff can use the socket, but may not read the journal. */
+    Token: { type: 'string', sensitive: true },
+    /** Indexes; `To` is exclusive. */
+    From: count,
+    To: count,
+    /** Events before this time may be left out, ms since the epoch. */
+    Since: count,
+    /** Waits a while for an event other than a call of this operation. */
+    Wait: flag,
+  },
+  ['To', 'Since', 'Wait'],
+);
+const output = structure({
+  First: count,
+  Size: count,
+  /** The index after the last entry of this page. */
+  Next: count,
+  /** The body is in base64. */
+  Entries: listOf(structure({ Index: count, Envelope: text, Body: text })),
+});
+export type JournalQuery = Omit<ValueOf<typeof input>, 'Token'>;
+export type JournalPage = ValueOf<typeof output>;
+
+/** Returns a page of the journal in PostgreSQL, for the commands that otherwise read its files. */
+export const readJournal = (journal: BlockJournal, token: string, stopping: AbortSignal) =>
+  operatorOperation({
+    name: 'ReadJournal',
+    input,
+    output,
+    readOnly: true,
+    audit: ['From', 'To'],
+    async run({ Token, ...query }) {
+      if (!timingSafeEqual(hash('sha256', Token, 'buffer'), hash('sha256', token, 'buffer')))
+        throw new ServiceError(
+          'AccessDeniedException',
+          'Reading the audit log needs access to the data folder.',
+        );
+      for (const end = performance.now() + WAIT_MS; ; await delay(POLL_MS, undefined, { ref: false })) {
+        const { page, isNews } = await readPage(journal, query);
+        if (isNews || !query.Wait || performance.now() > end || stopping.aborted) return page;
+      }
+    },
+  });
+
+async function readPage(journal: BlockJournal, { From, To = Infinity, Since }: JournalQuery) {
+  await journal.catchUp();
+  const { first: First, size: Size } = journal;
+  const Entries: JournalPage['Entries'][number][] = [];
+  let Next = Math.max(From, First, Since === undefined ? 0 : await journal.indexBefore(Since));
+  let [bytes, isNews] = [0, false];
+  for await (const entry of Next < To ? journal.read(Next) : []) {
+    const { index, envelope, body } = entry;
+    if (index >= Math.min(To, Size) || bytes >= PAGE_BYTES) break;
+    const [Envelope, Body] = [Buffer.from(envelope).toString(), Buffer.from(body).toString('base64')];
+    Entries.push({ Index: index, Envelope, Body });
+    bytes += envelope.length + body.length;
+    isNews ||= bytes >= PAGE_BYTES || !envelopeIncludes(entry, OWN_EVENT);
+    Next = index + 1;
+  }
+  return { page: { First, Size, Next, Entries }, isNews };
+}

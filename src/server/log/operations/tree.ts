@@ -1,0 +1,136 @@
+/** The operator's calls for the tree and its checkpoints. */
+
+import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { isOutage } from '../../../base/outage.ts';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import type { PublishedCheckpoint } from '../../platform/audit/log-tree.ts';
+import { tileId, treeTable } from '../../platform/audit/tree-rows.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { beginNewLog } from '../identity.ts';
+import { readRecord } from '../tree/stored-tree.ts';
+import type { ServerTree } from '../tree/tree.ts';
+
+const PAGE_TILES = 128;
+
+export const checkpointShape = structure(
+  {
+    Origin: text,
+    Size: count,
+    /** Base64. */
+    Root: text,
+    Signed: text,
+    Key: text,
+    /** The signed note, with its cosignatures. */
+    Note: text,
+    /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
+    Witnesses: listOf(
+      structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
+    ),
+    /** Why the cosignatures say nothing about the log as it is now. */
+    Doubt: text,
+  },
+  ['Doubt'],
+);
+export type CheckpointFacts = ValueOf<typeof checkpointShape>;
+
+export const describeCheckpoint = (checkpoint: PublishedCheckpoint, doubt?: string): CheckpointFacts => ({
+  Origin: checkpoint.origin,
+  Size: checkpoint.size,
+  Root: checkpoint.root.toString('base64'),
+  Signed: isoTime(checkpoint.time),
+  Key: checkpoint.key,
+  Note: checkpoint.note,
+  Witnesses: checkpoint.witnesses.map(({ key, size, time, problem }) => ({
+    Key: key,
+    Size: size,
+    ...(size > 0 && { Cosigned: isoTime(time) }),
+    ...(problem !== undefined && { Problem: problem }),
+  })),
+  ...(doubt !== undefined && { Doubt: doubt }),
+});
+
+export const treeOperations = (tree: ServerTree, rows: Rows) => [
+  operatorOperation({
+    name: 'CreateCheckpoint',
+    input: structure({}),
+    output: checkpointShape,
+    readOnly: true,
+    audit: [],
+    run: () =>
+      tree.publish(0).then(describeCheckpoint, (error: unknown) => {
+        if (isOutage(error))
+          throw new ServiceError(
+            'CheckpointDelayedException',
+            `No checkpoint was signed: ${messageOf(error)}.`,
+          );
+        if (!(error instanceof TlogError || error instanceof StoreError)) throw error;
+        const message = `No checkpoint was signed: ${error.message}. See docs/operate/verify-log.md.`;
+        throw new ServiceError('CheckpointFailedException', message);
+      }),
+  }),
+  // These two return the head and the tiles as they are, because `lockholm audit verify` does not rely on the server's checks.
+  operatorOperation({
+    name: 'ReadTree',
+    input: structure({}),
+    output: structure({ Record: text, Rules: text }, ['Rules']),
+    readOnly: true,
+    audit: [],
+    async run() {
+      // The log must be verifiable while the row of the rules is refused.
+      const current = await getRules(rows).catch(() => undefined);
+      return {
+        Record: JSON.stringify((await readRecord(rows))?.value ?? null),
+        ...(current && { Rules: JSON.stringify(current.rules) }),
+      };
+    },
+  }),
+  operatorOperation({
+    name: 'ReadTiles',
+    input: structure({ Prefix: { type: 'string', max: 64 }, Level: count, Index: count }),
+    output: structure({ Tiles: { type: 'map', key: text, value: text } }),
+    readOnly: true,
+    audit: ['Level', 'Index'],
+    async run({ Prefix, Level, Index }) {
+      const Tiles: Record<string, string> = {};
+      for (let index = Index; index < Index + PAGE_TILES; index += 1) {
+        // The command names a damaged tile as missing, and the server's log names its bundle.
+        const hashes = await tree.tiles.read(Prefix, Level, index).catch((error: unknown) => {
+          if (!(error instanceof TlogError)) throw error;
+        });
+        if (!hashes) break;
+        Tiles[tileId(Prefix, Level, index)] = hashes.toString('base64');
+      }
+      return { Tiles };
+    },
+  }),
+  operatorOperation({
+    name: 'BeginNewLog',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      isUnwitnessed: true,
+      describe: () => ({
+        effects: [
+          'End the log, and begin a new one from the journal as it is now. Entries that were removed or changed stay so.',
+        ],
+        accounts: 'all',
+        boundTo: [],
+      }),
+    },
+    audit: [],
+    async run(_, call) {
+      const stored = await readRecord(rows);
+      const abandon = stored ? treeTable.update(stored, { ...stored.value, isAbandoned: true }) : {};
+      await copyEventTo('all', call, rows);
+      await call.commit(joinChanges(await beginNewLog(rows, call.time), abandon));
+      return {};
+    },
+  }),
+];

@@ -1,0 +1,61 @@
+/** The bytes of a bundle, and how a tile is found: docs/internals/formats/log-tree.md, "Bundles". */
+import { crc32 } from 'node:zlib';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { TILE_BYTES, TILE_WIDTH } from '../../../base/tlog/tiles.ts';
+import { type Bundle, bundleId, bundleTable, tileId, tileTable } from '../../platform/audit/tree-rows.ts';
+import type { ReadTable, Stored } from '../../platform/database/rows-contract.ts';
+import type { BundleStore } from './bundle-store.ts';
+
+export const BUNDLE_LEAVES = TILE_WIDTH * TILE_WIDTH;
+const SLOT_BYTES = TILE_BYTES + 4;
+export const BUNDLE_BYTES = (TILE_WIDTH + 1) * SLOT_BYTES;
+
+/** Returns the tiles of a bundle in the order of their slots: 256 of leaves, then the one above them. */
+export const tilesOfBundle = (number: number): readonly (readonly [level: number, index: number])[] => [
+  ...Array.from({ length: TILE_WIDTH }, (_, slot) => [0, number * TILE_WIDTH + slot] as const),
+  [1, number],
+];
+
+/** Each of `tiles` MUST be full. */
+export function encodeBundle(tiles: readonly Buffer[]): Buffer {
+  const bytes = Buffer.alloc(BUNDLE_BYTES);
+  for (const [slot, hashes] of tiles.entries()) {
+    hashes.copy(bytes, slot * SLOT_BYTES);
+    bytes.writeUInt32BE(crc32(hashes), slot * SLOT_BYTES + TILE_BYTES);
+  }
+  return bytes;
+}
+
+export interface TileSource {
+  get<T>(table: ReadTable<T>, id: string): Promise<Stored<T> | undefined>;
+  readonly store: BundleStore;
+  /** Returns the right bytes of a damaged bundle, or undefined if they cannot be computed. */
+  rebuild?(bundle: Bundle): Promise<Buffer | undefined>;
+}
+
+/**
+ * Returns the hashes of a tile, or undefined if there is none. The checksum finds only accidents, so the caller MUST
+ * compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's bundle is damaged for good.
+ */
+export async function readTile(source: TileSource, prefix: string, level: number, index: number) {
+  const [number, slot] =
+    level === 0 ? [Math.floor(index / TILE_WIDTH), index % TILE_WIDTH] : [index, TILE_WIDTH];
+  const findBundle = async () =>
+    level > 1 ? undefined : (await source.get(bundleTable, bundleId(prefix, number)))?.value;
+  // A bundle comes first, because a forged row of a tile stays beside it. It may also replace the row meanwhile.
+  let bundle = await findBundle();
+  const row = bundle === undefined ? await source.get(tileTable, tileId(prefix, level, index)) : undefined;
+  if (row !== undefined) return Buffer.from(String(row.value.hashes), 'base64');
+  bundle ??= await findBundle();
+  if (bundle === undefined) return undefined;
+  const at = slot * SLOT_BYTES;
+  const bytes = await source.store.read(bundle.sha256, at, SLOT_BYTES);
+  const hashes = bytes.subarray(0, TILE_BYTES);
+  if (bytes.length === SLOT_BYTES && bytes.readUInt32BE(TILE_BYTES) === crc32(hashes)) return hashes;
+  const rebuilt = await source.rebuild?.(bundle);
+  if (rebuilt !== undefined) return Buffer.from(rebuilt.subarray(at, at + TILE_BYTES));
+  throw new TlogError(
+    'malformed',
+    `tile ${level}/${index} is damaged or missing in ${source.store.place(bundle.sha256)}`,
+  );
+}

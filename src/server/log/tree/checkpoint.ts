@@ -1,0 +1,109 @@
+/** Signs the head of the tree, has it cosigned, and stores the result. */
+import { isDeepStrictEqual } from 'node:util';
+import { checkpointText, parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
+import {
+  findCosignature,
+  parseNote,
+  parseVerifierKey,
+  signatureLine,
+  verifierKey,
+} from '../../../base/tlog/note.ts';
+import type { PublishedCheckpoint, Witness, WitnessState } from '../../platform/audit/log-tree.ts';
+import { type SignedCheckpoint, type TreeRecord, treeTable } from '../../platform/audit/tree-rows.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { TreeParts } from './parts.ts';
+import { type CurrentTree, readRecord } from './stored-tree.ts';
+import { requestCosignature, WitnessError } from './witnesses.ts';
+
+const WITNESS_WAIT_MS = 5000;
+
+const headIn = ({ note }: SignedCheckpoint) => parseCheckpoint(parseNote(note).text);
+
+export const publishedOf = (
+  { first, earlier }: TreeRecord,
+  signed: SignedCheckpoint,
+): PublishedCheckpoint => ({
+  ...signed,
+  ...headIn(signed),
+  first,
+  earlier,
+});
+
+/**
+ * A witness that fails is recorded in the result. If nothing has changed, nothing is written, and a witness that has
+ * cosigned is asked again only with `isFirst`: the stored cosignatures may have been put back with the log.
+ */
+export async function signCheckpoint(
+  parts: TreeParts,
+  current: CurrentTree,
+  witnesses: readonly Witness[],
+  stopping: AbortSignal,
+  isFirst: boolean,
+): Promise<PublishedCheckpoint> {
+  const { origin, checkpoint: before } = current.stored.value;
+  const { size, root } = current.tree;
+  const { signature, publicKey } = await parts.engine.call('signCheckpoint', { origin, size, root });
+  const key = verifierKey('log', origin, publicKey);
+  const note = `${checkpointText({ origin, size, root })}\n${signatureLine(key, signature)}`;
+  const same = before?.note.startsWith(note) ? before : undefined;
+  const kept = isFirst ? undefined : same?.note;
+  const time = same?.time ?? parts.clock.now();
+  const timeout = new AbortController();
+  using _ = setTimeout(() => timeout.abort(), parts.witnessWaitMs ?? WITNESS_WAIT_MS);
+  const signal = AbortSignal.any([stopping, timeout.signal]);
+  const answers = await Promise.all(
+    witnesses.map((witness) => askWitness(parts, current, witness, { note, kept, signal })),
+  );
+  stopping.throwIfAborted();
+  const signed: SignedCheckpoint = {
+    note: note + answers.map(({ line }) => line).join(''),
+    key: key.text,
+    time,
+    witnesses: answers.map(({ state }) => state),
+  };
+  await retryConflicts(async () => {
+    const stored = await readRecord(parts.treeRows);
+    if (stored?.value.origin !== origin) return;
+    const { checkpoint } = stored.value;
+    if (checkpoint && (headIn(checkpoint).size > size || isDeepStrictEqual(checkpoint, signed))) return;
+    await parts.treeRows.commit(treeTable.update(stored, { ...stored.value, checkpoint: signed }));
+  });
+  return publishedOf(current.stored.value, signed);
+}
+
+async function askWitness(
+  { treeRows }: TreeParts,
+  { stored, tree }: CurrentTree,
+  witness: Witness,
+  {
+    note,
+    kept,
+    signal,
+  }: { readonly note: string; readonly kept: string | undefined; readonly signal: AbortSignal },
+): Promise<{ readonly line: string; readonly state: WitnessState }> {
+  const { key } = witness;
+  const { checkpoint: before } = stored.value;
+  const { size = 0, time = 0, disagrees } = before?.witnesses.find((state) => state.key === key) ?? {};
+  try {
+    const cosignature =
+      (kept && findCosignature(parseNote(kept), parseVerifierKey('witness', key))) ||
+      (await requestCosignature(witness, { note, tree, oldSize: size, signal }));
+    return { line: cosignature.line, state: { key, size: tree.size, time: cosignature.time } };
+  } catch (error) {
+    if (!(error instanceof WitnessError)) throw error;
+    const { conflictingSize: other, message: problem } = error;
+    // Another node may just have sent it a longer tree of this log.
+    const isOurs =
+      other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
+    return {
+      line: '',
+      state: {
+        key,
+        size,
+        time,
+        problem,
+        ...((disagrees || (other !== undefined && !isOurs)) && { disagrees: true }),
+      },
+    };
+  }
+}

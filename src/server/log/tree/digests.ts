@@ -1,0 +1,94 @@
+/** Builds the next digest of each account: docs/internals/formats/log-tree.md, "Digests". */
+import { hash } from 'node:crypto';
+import { parseAccountId } from '../../../base/ids.ts';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { HASH_SIZE, TlogError } from '../../../base/tlog/merkle.ts';
+import {
+  ACCOUNT_DIGEST,
+  type AccountDigest,
+  digestHash,
+  type JournalState,
+} from '../../../verify/log/account-digest.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import { leafHash } from '../../platform/audit/entry.ts';
+import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
+import {
+  chainsTable,
+  type DigestChains,
+  EXPIRY_ROW,
+  expiryTable,
+  type TreeRecord,
+} from '../../platform/audit/tree-rows.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import type { LeafRun } from './leaves.ts';
+import type { TreeParts } from './parts.ts';
+
+/** The leaf hashes of each account, in order. */
+export type AccountLeaves = Map<string, Buffer[]>;
+
+/** Adds the entries of a run, from the index `from` on. */
+export function collectLeaves(
+  found: AccountLeaves,
+  { first, hashes, accounts }: LeafRun,
+  from: number,
+): void {
+  for (let at = Math.max(0, from - first), end = at; at < accounts.length; at = end) {
+    const account = accounts[at] ?? '';
+    while (accounts[end] === account) end += 1;
+    if (account !== '') found.getOrInsert(account, []).push(hashes.subarray(at * HASH_SIZE, end * HASH_SIZE));
+  }
+}
+
+const chainsHash = (chains: DigestChains): string => hash('sha256', canonicalJson(chains), 'base64');
+
+/** Stores that retention is about to remove the entries before `first`. Every later digest repeats that to its account. */
+export async function recordExpiry(
+  { treeRows, clock }: Pick<TreeParts, 'treeRows' | 'clock'>,
+  first: number,
+  days: number,
+): Promise<void> {
+  const [stored] = await treeRows.getTogether([[expiryTable, EXPIRY_ROW]]);
+  const time = new Date(clock.now()).toISOString();
+  await treeRows.commit(expiryTable.upsert(EXPIRY_ROW, stored, { first, days, time }));
+}
+
+async function readJournalState(
+  { journal, rows, treeRows }: TreeParts,
+  record: TreeRecord,
+): Promise<JournalState> {
+  // The expiry is recorded before `first` moves, so it is read after it.
+  const first = Math.max(record.first, journal.first);
+  const [expiry] = await treeRows.getTogether([[expiryTable, EXPIRY_ROW]]);
+  return { first, rules: (await getRules(rows))?.hash ?? '', ...(expiry && { expiry: expiry.value }) };
+}
+
+/** Returns the digests up to the index `to`, and the changes that MUST be committed with them. Rejects with TlogError. */
+export async function buildDigests(parts: TreeParts, record: TreeRecord, found: AccountLeaves, to: number) {
+  const { treeRows, encodeEvent, clock, region } = parts;
+  const events: EncodedEvent[] = [];
+  const changes: RowsChange[] = [];
+  const chains = { ...record.chains };
+  const state =
+    found.size === 0 ? {} : { start: record.digested, journal: await readJournalState(parts, record) };
+  const accounts = found.entries().filter(([account]) => parseAccountId(account) !== undefined);
+  for (const [group, members] of Map.groupBy(accounts, ([account]) => account.slice(-2))) {
+    const id = `${record.prefix}/${group}`;
+    const [stored] = await treeRows.getTogether([[chainsTable, id]]);
+    if ((stored && chainsHash(stored.value)) !== chains[group])
+      throw new TlogError('mismatch', `the row ${chainsTable.name} ${id} was removed or replaced`);
+    const value = { ...stored?.value };
+    for (const [account, leaves] of members) {
+      const [from, previous] = value[account] ?? [record.first, ''];
+      const count = leaves.reduce((sum, { length }) => sum + length / HASH_SIZE, 0);
+      const digest: AccountDigest = { from, to, count, hash: digestHash(leaves), previous, ...state };
+      const facts = lockholmEvent(ACCOUNT_DIGEST, { account, region }, clock.now(), digest);
+      const event = encodeEvent({ ...facts, readOnly: true });
+      value[account] = [to, leafHash(event.envelope).toString('hex')];
+      events.push(event);
+    }
+    chains[group] = chainsHash(value);
+    changes.push(chainsTable.upsert(id, stored, value));
+  }
+  return { events, changes, chains };
+}

@@ -1,0 +1,219 @@
+/**
+ * Keeps the tiles of the tree. If all stayed in rows, every call would enlarge the database for ever, and with it each
+ * erasure and each snapshot. So only the newest tiles are rows, which commit together with the head. When 65,536 leaves
+ * are complete, their tiles move into a bundle, which never changes and is named by one small row.
+ *
+ * A bundle is durable before the commit that names it and deletes its tiles, so a kill only causes it to be written again.
+ */
+import { hash } from 'node:crypto';
+import { assertDefined } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import { HASH_SIZE, rootOf } from '../../../base/tlog/merkle.ts';
+import { blankTile, TILE_BYTES, TILE_WIDTH, TileTree, TreeEdge } from '../../../base/tlog/tiles.ts';
+import { JournalError } from '../../platform/audit/contract.ts';
+import {
+  type Bundle,
+  bundleId,
+  bundleTable,
+  headOf,
+  type TreeRecord,
+  tileId,
+  tileTable,
+  treeTable,
+} from '../../platform/audit/tree-rows.ts';
+import { RowError, type Rows, type RowsChange, type Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges, type Table } from '../../platform/database/table.ts';
+import {
+  BUNDLE_BYTES,
+  BUNDLE_LEAVES,
+  encodeBundle,
+  readTile,
+  type TileSource,
+  tilesOfBundle,
+} from './bundle.ts';
+import type { BundleStore } from './bundle-store.ts';
+import type { Leaves } from './leaves.ts';
+
+export interface TilesParts {
+  readonly rows: Rows;
+  readonly store: BundleStore;
+  readonly leaves: Pick<Leaves, 'read'>;
+  readonly log: Pick<Log, 'info' | 'warn' | 'error'>;
+}
+
+const ROWS_AT_ONCE = 32;
+/** A backlog is reported after each so many bundles. */
+const REPORT_EVERY = 100;
+
+export class Tiles {
+  /** The numbers of the bundles that this node has found damaged or missing, and could not rebuild. */
+  readonly lost = new Set<number>();
+  readonly #parts: TilesParts;
+  readonly #source: TileSource;
+  readonly #rebuilding = new Map<string, Promise<Buffer | undefined>>();
+
+  constructor(parts: TilesParts) {
+    this.#parts = parts;
+    this.#source = {
+      get: async (table, id) => (await parts.rows.getTogether([[table, id]]))[0],
+      store: parts.store,
+      rebuild: (bundle) => this.#rebuildOnce(bundle),
+    };
+  }
+
+  /** See `readTile`. */
+  read(prefix: string, level: number, index: number): Promise<Buffer | undefined> {
+    return readTile(this.#source, prefix, level, index);
+  }
+
+  /** Opens the tree of a record, or an earlier head of it. Rejects with TlogError. */
+  open(record: TreeRecord, head = headOf(record)): Promise<TileTree> {
+    return TileTree.open(head, record.first, (level, index) => this.read(record.prefix, level, index));
+  }
+
+  /** Returns a whole bundle, which it rebuilds if that is needed. If it is lost, this logs that and returns undefined. */
+  async readBundle(bundle: Bundle): Promise<Buffer | undefined> {
+    const bytes = await this.#parts.store.read(bundle.sha256, 0, BUNDLE_BYTES);
+    return hash('sha256', bytes) === bundle.sha256 ? bytes : this.#rebuildOnce(bundle);
+  }
+
+  /** Checks one bundle, and another for each `turn`, so that damage is found while the journal can still mend it. */
+  async check(record: TreeRecord, turn: number): Promise<void> {
+    const first = firstBundle(record);
+    const count = (record.bundled ?? first) - first;
+    for (const lost of this.lost) if (lost < first || lost >= first + count) this.lost.delete(lost);
+    if (count === 0) return;
+    const number = first + (turn % count);
+    const stored = await this.#source.get(bundleTable, bundleId(record.prefix, number));
+    if (stored === undefined) {
+      const change = await this.#bundleFromJournal(record, number);
+      if (change.put !== undefined) await this.#parts.rows.commit(change);
+    } else if ((await this.readBundle(stored.value)) !== undefined) this.lost.delete(number);
+  }
+
+  /**
+   * Moves the next tiles into a bundle, or else deletes some rows of an abandoned tree. Returns false if there was
+   * nothing to do. Rejects with StoreError `conflict` if the head has changed.
+   */
+  async shrinkRows(head: Stored<TreeRecord>): Promise<boolean> {
+    const { rows, log } = this.#parts;
+    const record = head.value;
+    const number = record.bundled ?? firstBundle(record);
+    const left = Math.floor(record.size / BUNDLE_LEAVES) - number;
+    if (left <= 0)
+      return (await this.#dropAbandoned(head, tileTable)) || this.#dropAbandoned(head, bundleTable);
+    if (left % REPORT_EVERY === 0) log.info('the tiles of the log are moving out of the rows', { left });
+    const moved = await this.#writeBundle(record, number).catch((error: unknown) => {
+      if (!(error instanceof RowError)) throw error;
+      log.warn('a row of a tile is damaged', { error });
+      return this.#bundleFromJournal(record, number);
+    });
+    await rows.commit(joinChanges(treeTable.update(head, { ...record, bundled: number + 1 }), moved));
+    return true;
+  }
+
+  /** Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short or missing. */
+  async #writeBundle(record: TreeRecord, number: number): Promise<RowsChange> {
+    const [{ rows }, { prefix, first }] = [this.#parts, record];
+    const places = tilesOfBundle(number);
+    const ids = places.map(([level, index]) => tileId(prefix, level, index));
+    const found = new Map<string, Stored<{ readonly hashes: string }>>();
+    for (let at = 0; at < ids.length; at += ROWS_AT_ONCE)
+      for (const row of await rows.getTogether(
+        ids.slice(at, at + ROWS_AT_ONCE).map((id) => [tileTable, id] as const),
+      ))
+        found.set(row.id, row);
+    const tiles = places.map(([level, index]) => {
+      if (isBlank(first, level, index)) return blankTile(level);
+      const id = tileId(prefix, level, index);
+      const hashes = Buffer.from(found.get(id)?.value.hashes ?? '', 'base64');
+      if (hashes.length !== TILE_BYTES) throw new RowError(`row ${tileTable.name} ${id} is short or missing`);
+      return hashes;
+    });
+    const deletions = [...found.values()].map((row) => tileTable.delete(row));
+    return joinChanges(await this.#store(record, number, tiles), deletions);
+  }
+
+  /** Returns the change that adds the bundle, or no change if the journal lacks its entries. The level above checks them. */
+  async #bundleFromJournal(record: TreeRecord, number: number): Promise<RowsChange> {
+    const tiles = await this.#tilesFromJournal(firstLeaf(record, number));
+    const above = await (await this.open(record)).tile(2, Math.floor(number / TILE_WIDTH));
+    const root = above.subarray((number % TILE_WIDTH) * HASH_SIZE).subarray(0, HASH_SIZE);
+    const isRight = tiles !== undefined && rootOf(assertDefined(tiles.at(-1), 'tile')).equals(root);
+    this.#noteRebuild(number, isRight, `row ${bundleTable.name} ${bundleId(record.prefix, number)}`);
+    return isRight ? this.#store(record, number, tiles) : {};
+  }
+
+  async #store(record: TreeRecord, number: number, tiles: readonly Buffer[]): Promise<RowsChange> {
+    const bytes = encodeBundle(tiles);
+    const bundle = { first: firstLeaf(record, number), sha256: hash('sha256', bytes) };
+    await this.#parts.store.write(bundle.sha256, bytes);
+    return bundleTable.insert(bundleId(record.prefix, number), bundle);
+  }
+
+  async #dropAbandoned<Row>(head: Stored<TreeRecord>, table: Table<Row>): Promise<boolean> {
+    const { rows } = this.#parts;
+    const own = `${head.value.prefix}/`;
+    // The ids of the current tree are one range, so other rows come first, or after a last possible id.
+    for (const after of [{}, { after: `${own}~` }]) {
+      const [other] = await rows.scan(table, '', { ...after, limit: 1 });
+      if (other === undefined || other.id.startsWith(own)) continue;
+      const page = await rows.scan(table, '', { ...after, limit: ROWS_AT_ONCE });
+      const deletions = page.filter(({ id }) => !id.startsWith(own)).map((row) => table.delete(row));
+      await rows.commit(joinChanges(treeTable.expect(head), deletions));
+      return true;
+    }
+    return false;
+  }
+
+  #rebuildOnce(bundle: Bundle): Promise<Buffer | undefined> {
+    return this.#rebuilding.getOrInsertComputed(bundle.sha256, (name) =>
+      this.#rebuild(bundle).finally(() => this.#rebuilding.delete(name)),
+    );
+  }
+
+  /** The hash in the row shows whether the journal still has the same entries. */
+  async #rebuild({ first, sha256 }: Bundle): Promise<Buffer | undefined> {
+    const { store } = this.#parts;
+    const bytes = encodeBundle((await this.#tilesFromJournal(first)) ?? []);
+    const isRight = hash('sha256', bytes) === sha256;
+    if (isRight) await store.write(sha256, bytes);
+    this.#noteRebuild(Math.floor(first / BUNDLE_LEAVES), isRight, store.place(sha256));
+    return isRight ? bytes : undefined;
+  }
+
+  /** Returns the tiles of the bundle whose first real leaf is `first`, or undefined if the journal lacks an entry. */
+  async #tilesFromJournal(first: number): Promise<readonly Buffer[] | undefined> {
+    const number = Math.floor(first / BUNDLE_LEAVES);
+    const [edge, end] = [TreeEdge.blank(first), (number + 1) * BUNDLE_LEAVES];
+    try {
+      for await (const run of this.#parts.leaves.read(first, end)) edge.append(run.hashes);
+    } catch (error) {
+      if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
+    }
+    if (edge.size < end) return undefined;
+    const made = new Map(edge.changed.map(({ level, index, hashes }) => [`${level}/${index}`, hashes]));
+    const blank = blankTile(0);
+    return tilesOfBundle(number).map((place) => made.get(place.join('/')) ?? blank);
+  }
+
+  #noteRebuild(number: number, isRight: boolean, bundle: string): void {
+    const { log } = this.#parts;
+    if (isRight) {
+      this.lost.delete(number);
+      log.warn('damaged tiles of the log were rebuilt from its events', { bundle });
+    } else if (!this.lost.has(number)) {
+      this.lost.add(number);
+      const advice = 'the audit log no longer has their entries: see docs/operate/verify-log.md';
+      log.error('tiles of the log are damaged or missing', { bundle, advice });
+    }
+  }
+}
+
+const firstLeaf = ({ first }: TreeRecord, number: number): number => Math.max(first, number * BUNDLE_LEAVES);
+
+/** Bundles that would have only blank leaves are not stored. */
+const firstBundle = ({ first }: TreeRecord): number => Math.floor(first / BUNDLE_LEAVES);
+
+const isBlank = (first: number, level: number, index: number): boolean =>
+  (index + 1) * TILE_WIDTH ** (level + 1) <= first;

@@ -1,0 +1,274 @@
+/** Keeps the tree over the journal, and publishes its checkpoints: docs/internals/decisions/log-tree.md. */
+import { hash } from 'node:crypto';
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { isOutage } from '../../../base/outage.ts';
+import { repeatSerially } from '../../../base/scheduling/repeat.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import type { StatementPurpose } from '../../../base/tlog/checkpoint.ts';
+import type { TileTree } from '../../../base/tlog/tiles.ts';
+import { entryTime } from '../../platform/audit/entry.ts';
+import {
+  type LogTree,
+  type PublishedCheckpoint,
+  type Witness,
+  witnessName,
+} from '../../platform/audit/log-tree.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import type { LeaderWork } from '../../platform/database/leader.ts';
+import { getRules, type Rules } from '../../platform/service/custodians/rules.ts';
+import { encodeServerEvent } from '../../platform/service/server-event.ts';
+import { publishedOf, signCheckpoint } from './checkpoint.ts';
+import { beginTree, extendTree, STEP_ENTRIES } from './extend.ts';
+import type { TreeParts } from './parts.ts';
+import { type CurrentTree, readRecord, StoredTree } from './stored-tree.ts';
+import type { Tiles } from './tiles.ts';
+
+const INTERVAL_MS = 60_000;
+const TICKS = 60;
+/** A failure is forgotten after so many intervals, and an outage is a problem once it has lasted as long. */
+const FAILURE_INTERVALS = 3;
+/** Callers of `confirmed` share an attempt for this long. */
+const SHARED_MS = 1000;
+/** How long a call waits for a checkpoint that it needs, and for one that it can do without. */
+const WAIT_MS = { needed: 25_000, optional: 2000 };
+
+export interface TreeStatus {
+  readonly checkpoint: PublishedCheckpoint | undefined;
+  /** Why no checkpoints are signed, unless the cause is an outage that has only just begun. */
+  readonly problem: string | undefined;
+  /** Why the cosignatures of the checkpoint say nothing about the log as it is now. */
+  readonly doubt?: string | undefined;
+}
+
+export class ServerTree implements LogTree {
+  readonly tiles: Tiles;
+  readonly #parts: TreeParts;
+  readonly #stored: StoredTree;
+  readonly #intervalMs: number;
+  readonly #queue = new TaskQueue();
+  readonly #stopping = new AbortController();
+  /** `at` is infinite until the work has its turn. */
+  #published: { at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
+  /** The last error, and when the unbroken series of failures that it belongs to began. */
+  #failure: { readonly since: number; readonly at: number; readonly error: unknown } | undefined;
+  /** When this node last signed a checkpoint and asked the witnesses. */
+  #signedAt: number | undefined;
+
+  constructor(parts: TreeParts) {
+    this.tiles = parts.tiles;
+    this.#parts = parts;
+    this.#stored = new StoredTree(parts);
+    this.#intervalMs = parts.intervalMs ?? INTERVAL_MS;
+  }
+
+  /** Retention MUST keep the entries from this index on. */
+  get needed(): number {
+    return this.#stored.needed;
+  }
+
+  async newest(): Promise<PublishedCheckpoint | undefined> {
+    const record = (await this.#stored.load())?.stored.value;
+    return record?.checkpoint && publishedOf(record, record.checkpoint);
+  }
+
+  async confirmed(): Promise<PublishedCheckpoint> {
+    const isRecent = performance.now() - (this.#signedAt ?? -Infinity) < this.#intervalMs;
+    return (isRecent && !this.#failure && (await this.newest())) || this.publish(SHARED_MS);
+  }
+
+  publish(maxAgeMs: number): Promise<PublishedCheckpoint> {
+    // Calls share a checkpoint that is still waiting, or a slow witness would let the queue grow without end.
+    if (this.#published === undefined || performance.now() - this.#published.at >= maxAgeMs) {
+      const turn = this.#queue.run(async () => {
+        next.at = performance.now();
+      });
+      const next = {
+        at: Infinity,
+        result: Promise.all([turn, this.#publish(true)]).then(([, signed]) => signed),
+      };
+      this.#published = next;
+    }
+    return within(WAIT_MS.needed, this.#published.result);
+  }
+
+  async open(checkpoint: PublishedCheckpoint): Promise<TileTree> {
+    const { treeRows, tiles } = this.#parts;
+    return tiles.open(assertDefined(await readRecord(treeRows), 'tree').value, checkpoint);
+  }
+
+  async sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer> {
+    const digest = hash('sha256', content, 'buffer');
+    return Buffer.from((await this.#parts.engine.call('signStatement', { purpose, digest })).signature);
+  }
+
+  /** Never rejects. A node that does not lead also learns of a new head this way. */
+  async status(): Promise<TreeStatus> {
+    const failure = this.#recentFailure();
+    const hasLasted = failure && failure.at - failure.since >= FAILURE_INTERVALS * this.#intervalMs;
+    const problem = failure && (hasLasted || !isOutage(failure.error)) ? messageOf(failure.error) : undefined;
+    return this.newest().then(
+      (checkpoint) => ({ checkpoint, problem, doubt: checkpoint && this.#findDoubt(checkpoint) }),
+      (error: unknown) => ({ checkpoint: undefined, problem: isOutage(error) ? problem : messageOf(error) }),
+    );
+  }
+
+  /**
+   * Signs a checkpoint before an approved action. If the rules ask for cosignatures, it has an entry that names the
+   * request, and this rejects with WitnessesRequiredException unless enough of their witnesses cosign it.
+   */
+  async beforeAction(request: string, { witnesses = [], cosignatures = 0 }: Rules): Promise<void> {
+    // Digests at this moment would reveal an order whose notice is delayed.
+    const publish = () => this.#publish(false, witnesses);
+    if (cosignatures === 0) return void (await within(WAIT_MS.optional, publish()).catch(() => undefined));
+    await this.#parts.journal.append(encodeServerEvent(this.#parts, 'ApprovalAccepted', { request }));
+    const checkpoint = await within(WAIT_MS.needed, publish()).catch((error: unknown) => {
+      throw notWitnessed(cosignatures, `there is no checkpoint: ${messageOf(error)}`);
+    });
+    const asked = checkpoint.witnesses.filter(({ key }) => witnesses.some((witness) => witness.key === key));
+    const failures = asked.flatMap(({ key, problem }) =>
+      problem ? [`${witnessName(key)}: ${problem}`] : [],
+    );
+    const count = asked.length - failures.length;
+    if (count < cosignatures) throw notWitnessed(cosignatures, `has ${count} (${failures.join('; ')})`);
+  }
+
+  /** The leader publishes each minute. In between it adds full steps, so that a busy server never has many waiting. */
+  readonly lead: LeaderWork = ({ signal }) => {
+    const { journal, report } = this.#parts;
+    let due = performance.now() + this.#intervalMs;
+    const rounds = repeatSerially({ tickMs: this.#intervalMs / TICKS, report }, signal, async (tick) => {
+      if (tick === 0) due = await this.#findFirstDue(due);
+      if (performance.now() >= due) {
+        due = performance.now() + this.#intervalMs;
+        await this.#publish(true, [], signal);
+      } else if (journal.size - Math.max(journal.first, this.needed) >= STEP_ENTRIES && !this.#failure)
+        await this.#run(async () => {
+          await this.#step(journal.size, true);
+          while (journal.size - this.needed >= STEP_ENTRIES && performance.now() < due && !signal.aborted)
+            await this.#step(journal.size, true);
+        });
+    });
+    const upkeep = repeatSerially({ tickMs: this.#intervalMs, report }, signal, () =>
+      this.#keepTiles(signal),
+    );
+    return () => Promise.all([rounds, upkeep]);
+  };
+
+  /** Resolves when no work is running any more. */
+  async close(): Promise<void> {
+    this.#stopping.abort(new StoreError('unavailable', 'the server is stopping'));
+    await this.#queue.idle();
+  }
+
+  /** Each bundle takes a turn of its own, so that checkpoints continue while a backlog of tiles leaves the rows. */
+  async #keepTiles(signal: AbortSignal): Promise<void> {
+    const { treeRows, tiles, clock } = this.#parts;
+    const shrink = async () => {
+      const head = await readRecord(treeRows);
+      return head !== undefined && tiles.shrinkRows(head);
+    };
+    while (!signal.aborted && (await this.#queue.run(() => retryConflicts(shrink))));
+    const head = signal.aborted ? undefined : await readRecord(treeRows);
+    if (head !== undefined) await tiles.check(head.value, Math.floor(clock.now() / this.#intervalMs));
+  }
+
+  /** A term may be shorter than the interval, so that begins at the first entry without a checkpoint. */
+  async #findFirstDue(latest: number): Promise<number> {
+    const { journal, clock } = this.#parts;
+    const { checkpoint } = await this.status();
+    // Witnesses are asked at once, because only they can reveal that the whole data folder was put back.
+    if (checkpoint?.witnesses.length) return 0;
+    await journal.catchUp();
+    for await (const entry of journal.read(checkpoint?.size ?? 0))
+      return latest - Math.max(0, clock.now() - entryTime(entry));
+    return latest;
+  }
+
+  #recentFailure() {
+    const age = performance.now() - (this.#failure?.at ?? 0);
+    return age < FAILURE_INTERVALS * this.#intervalMs ? this.#failure : undefined;
+  }
+
+  #findDoubt({ origin, size }: PublishedCheckpoint): string | undefined {
+    if (this.#recentFailure() !== undefined) return 'no newer checkpoint can be signed';
+    const { atStart } = this.#stored;
+    const isOld = this.#signedAt === undefined && origin === atStart?.origin && size <= atStart.size;
+    return isOld ? 'the witnesses have not been asked since this start' : undefined;
+  }
+
+  #publish(
+    hasDigests: boolean,
+    more: readonly Witness[] = [],
+    term?: AbortSignal,
+  ): Promise<PublishedCheckpoint> {
+    const { journal, rows, witnesses } = this.#parts;
+    const signal = AbortSignal.any([this.#stopping.signal, ...(term ? [term] : [])]);
+    const addAll = async (withDigests: boolean) => {
+      await retryConflicts(() => this.#current());
+      await journal.catchUp();
+      const end = journal.size;
+      do signal.throwIfAborted();
+      while ((await this.#step(end, withDigests)) < end);
+    };
+    return this.#run(async () => {
+      if (hasDigests) await addAll(true);
+      // The checkpoint includes the digests that were just written.
+      await addAll(false);
+      const all = [...more, ...((await getRules(rows))?.rules.witnesses ?? []), ...witnesses()];
+      const distinct = all.filter(({ key }, i) => all.findIndex((other) => other.key === key) === i);
+      const isFirst = this.#signedAt === undefined;
+      const current = await this.#current();
+      await this.#parts.backedUp?.();
+      await this.#stored.rememberSigned(current.stored.value.origin, current.tree);
+      const signed = await signCheckpoint(this.#parts, current, distinct, signal, isFirst);
+      this.#signedAt = performance.now();
+      return signed;
+    });
+  }
+
+  #run<T>(work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(async () => {
+      try {
+        const result = await work();
+        this.#failure = undefined;
+        return result;
+      } catch (error) {
+        const at = performance.now();
+        this.#failure = { since: this.#recentFailure()?.since ?? at, at, error };
+        throw error;
+      }
+    });
+  }
+
+  async #step(end: number, hasDigests: boolean): Promise<number> {
+    const next = await retryConflicts(async () =>
+      extendTree(this.#parts, await this.#current(), end, hasDigests),
+    );
+    await this.#stored.load();
+    return next;
+  }
+
+  async #current(): Promise<CurrentTree> {
+    const found = await this.#stored.load();
+    if (found !== undefined) return found;
+    await beginTree(this.#parts);
+    return assertDefined(await this.#stored.load(), 'tree');
+  }
+}
+
+const notWitnessed = (needed: number, detail: string): ServiceError =>
+  new ServiceError(
+    'WitnessesRequiredException',
+    `This action needs a checkpoint with ${needed} ${needed === 1 ? 'cosignature' : 'cosignatures'}, but ${detail}. ` +
+      'Nothing was done, and the request can be run again. See docs/operate/verify-log.md.',
+  );
+
+/** The work continues after the time is up. */
+async function within<T>(ms: number, work: Promise<T>): Promise<T> {
+  const late = Promise.withResolvers<never>();
+  const message = 'the tree is still being built over the audit log: try again later';
+  using _ = setTimeout(() => late.reject(new StoreError('unavailable', message)), ms);
+  return await Promise.race([work, late.promise]);
+}

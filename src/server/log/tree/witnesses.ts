@@ -1,0 +1,82 @@
+/** Asks witnesses to cosign a checkpoint: c2sp.org/tlog-witness. Every reply is hostile. */
+import { messageOf } from '../../../base/errors.ts';
+import { type Cosignature, findCosignature, parseNote, parseVerifierKey } from '../../../base/tlog/note.ts';
+import type { TileTree } from '../../../base/tlog/tiles.ts';
+import type { Witness } from '../../platform/audit/log-tree.ts';
+
+const REPLY_MAX = 16 * 1024;
+const TRIES = 3;
+
+/** A witness did not cosign. The message never repeats its reply. */
+export class WitnessError extends Error {
+  override readonly name = 'WitnessError';
+  /** If it claims to have cosigned a log that this one does not extend, the size of that log. */
+  readonly conflictingSize: number | undefined;
+  constructor(message: string, conflictingSize?: number) {
+    super(message);
+    this.conflictingSize = conflictingSize;
+  }
+}
+
+export interface Submission {
+  /** The checkpoint of `tree`, with the log's signature alone. */
+  readonly note: string;
+  readonly tree: Pick<TileTree, 'size' | 'proveConsistency'>;
+  /** The size that the witness is believed to have. */
+  readonly oldSize: number;
+  /** Ends the wait for a reply. */
+  readonly signal: AbortSignal;
+}
+
+/** Returns a verified cosignature. Rejects with WitnessError, or with TlogError if the tree's tiles are damaged. */
+export async function requestCosignature(witness: Witness, submission: Submission): Promise<Cosignature> {
+  const { note, tree, signal } = submission;
+  let { oldSize } = submission;
+  for (let tries = 0; tries < TRIES; tries += 1) {
+    const proof = (await tree.proveConsistency(oldSize)).map((node) => `${node.toString('base64')}\n`);
+    const { status, text } = await post(witness.url, `old ${oldSize}\n${proof.join('')}\n${note}`, signal);
+    if (status === 200) return cosignatureIn(text, note, witness);
+    if (status === 403 || status === 404)
+      throw new WitnessError('it does not know this log: give it the key from lockholm audit checkpoint');
+    if (status === 422)
+      throw new WitnessError(`it has cosigned another history of the first ${oldSize} entries`, 0);
+    if (status !== 409) throw new WitnessError(`it answered with the status ${status}`);
+    if (!/^(?:0|[1-9][0-9]{0,18})\n$/.test(text))
+      throw new WitnessError('its reply 409 does not have a size');
+    oldSize = Number(text);
+    if (oldSize > tree.size)
+      throw new WitnessError(`it has cosigned a longer log, of ${oldSize} entries`, oldSize);
+  }
+  throw new WitnessError('it keeps refusing the size that it names itself', 0);
+}
+
+function cosignatureIn(reply: string, note: string, { key }: Witness): Cosignature {
+  let found: Cosignature | undefined;
+  try {
+    const { text } = parseNote(note);
+    found = findCosignature({ ...parseNote(`\n\n${reply}`), text }, parseVerifierKey('witness', key));
+  } catch (error) {
+    throw new WitnessError(`its reply is refused: ${messageOf(error)}`);
+  }
+  if (found === undefined) throw new WitnessError('its reply has no cosignature by its key');
+  return found;
+}
+
+async function post(url: string, body: string, signal: AbortSignal) {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  try {
+    const address = `${url.replace(/\/$/, '')}/add-checkpoint`;
+    const response = await fetch(address, { method: 'POST', body, signal, redirect: 'manual' });
+    for await (const chunk of response.body ?? []) {
+      chunks.push(chunk);
+      size += chunk.length;
+      if (size > REPLY_MAX) throw new WitnessError('its reply is too long');
+    }
+    return { status: response.status, text: Buffer.concat(chunks).toString() };
+  } catch (error) {
+    if (error instanceof WitnessError) throw error;
+    const { code = 'no valid reply' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
+    throw new WitnessError(signal.aborted ? 'it does not answer in time' : `it cannot be reached (${code})`);
+  }
+}

@@ -1,0 +1,73 @@
+import { accountId, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { DAY_MS } from '../../../base/clock.ts';
+import { validationError } from '../../../base/errors.ts';
+import { rootArn } from '../../../base/ids.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import {
+  ageRecipient,
+  recipientAt,
+  recipientTable,
+  requireRecipient,
+} from '../../platform/service/custodians/recipients.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { noCustodians } from '../custodians/gate.ts';
+import type { OperatorParts } from '../parts.ts';
+
+const NOTICE_DAYS = 7;
+
+/** Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can object. */
+export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
+  operatorOperation({
+    name: 'AnnounceRootRecipient',
+    input: structure({ AccountId: accountId, Recipient: ageRecipient }),
+    output: structure({ Effective: text }),
+    readOnly: false,
+    approval: {
+      async describe({ AccountId, Recipient }) {
+        await requireRecipient(Recipient);
+        const account = (await rows.get(accountTable, AccountId))?.value;
+        if (account === undefined) throw noSuchAccount(AccountId);
+        if (account.suspendedBy !== undefined)
+          throw validationError(
+            `Account ${AccountId} is suspended, so it could not object. Resume it first.`,
+          );
+        const effects = [
+          `Announce to account ${AccountId} (${JSON.stringify(account.name)}) that its age recipient will be ${Recipient}.`,
+          `Unless the account objects within ${NOTICE_DAYS} days, the holder of that age key can then be given its root access keys.`,
+          ...(await inactiveKeys(rows, AccountId)),
+        ];
+        const stored = await rows.get(recipientTable, AccountId);
+        return { effects, accounts: [account.id], boundTo: [stored?.version ?? 0] };
+      },
+    },
+    audit: ['AccountId', 'Recipient'],
+    async run({ AccountId, Recipient: recipient }, call) {
+      if (call.approved === undefined) throw noCustodians();
+      const stored = await rows.get(recipientTable, AccountId);
+      const current = recipientAt(stored?.value, await clockGuard.trustedTime(call.time));
+      const effective = call.time + NOTICE_DAYS * DAY_MS;
+      call.record.resources.push(...call.record.owners.map(rootArn));
+      call.record.responseElements = { effective: isoTime(effective) };
+      await call.commit(
+        recipientTable.upsert(AccountId, stored, { ...current, announced: { recipient, effective } }),
+      );
+      return { Effective: isoTime(effective) };
+    },
+  });
+
+/** One operator can deactivate access keys, so approvers must learn of it. */
+async function inactiveKeys(rows: Rows, account: string): Promise<readonly string[]> {
+  const statuses: string[] = [];
+  for await (const { value } of scanAll(rows, accessKeyTable, ''))
+    if (value.account === account) statuses.push(value.status);
+  const { length } = statuses.filter((status) => status === 'Inactive');
+  return length === 0
+    ? []
+    : [
+        `The account cannot object with its inactive access keys: ${length} of ${statuses.length}. Find out who deactivated them.`,
+      ];
+}

@@ -1,0 +1,84 @@
+import { accountId, displayName, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { encryptToRecipient } from '../../../base/crypto/age.ts';
+import { validationError } from '../../../base/errors.ts';
+import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
+import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { effectsChanged } from '../custodians/gate.ts';
+import type { OperatorParts } from '../parts.ts';
+import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
+
+/** Creates another root access key, to replace a lost one or to rotate one without downtime. */
+export const createAccessKey = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'CreateAccessKey',
+    input: structure({ AccountId: accountId, Name: displayName, ...joinMembers }, [
+      'Name',
+      ...joinMemberNames,
+    ]),
+    /** With custodians, the encrypted join file replaces `AccessKey`. */
+    output: structure(
+      {
+        AccessKey: accessKeySecret,
+        AccountId: accountId,
+        JoinFile: { type: 'string', sensitive: true },
+        EncryptedCredentials: text,
+      },
+      ['JoinFile', 'AccessKey', 'AccountId', 'EncryptedCredentials'],
+    ),
+    readOnly: false,
+    approval: {
+      async describe({ AccountId, Name, ...join }) {
+        const account = (await parts.rows.get(accountTable, AccountId))?.value;
+        if (account === undefined) throw noSuchAccount(AccountId);
+        const { stored, recipient } = await findRecipient(parts, AccountId);
+        const named = Name === undefined ? '' : ` named ${JSON.stringify(Name)}`;
+        const effects = [
+          `Create a root access key${named} for account ${AccountId} (${JSON.stringify(account.name)}).`,
+          encryptionTo(recipient),
+          ...joinEffects(join),
+        ];
+        return { effects, accounts: [account.id], boundTo: [stored.version] };
+      },
+    },
+    audit: ['AccountId', 'Name', 'Endpoint'],
+    async run({ AccountId, Name, ...join }, call) {
+      const { rows, engine, clock } = parts;
+      const id = assertDefined(parseAccountId(AccountId), 'account id');
+      const account = await rows.get(accountTable, id);
+      if (account === undefined) throw noSuchAccount(id);
+      const made = await newRootAccessKey(engine, clock, id, Name);
+      call.record.resources.push(rootArn(id));
+      call.record.responseElements = { accountId: id, accessKeyId: made.accessKeyId };
+      const change = joinChanges(accountTable.expect(account), made.change);
+      const joinFile = () => formatJoinFile(parts, join, account.value, { root: made });
+      if (call.approved === undefined) {
+        const file = join.WithJoinFile && { JoinFile: await joinFile() };
+        await call.commit(change);
+        return { AccessKey: secretOf(made), ...file };
+      }
+      const { stored, recipient } = await findRecipient(parts, id);
+      if (!call.approved.statement.effects.includes(encryptionTo(recipient))) throw effectsChanged();
+      const EncryptedCredentials = await encryptToRecipient(recipient, await joinFile());
+      await call.commit(joinChanges(change, recipientTable.expect(stored)));
+      return { AccountId, EncryptedCredentials };
+    },
+  });
+
+const encryptionTo = (recipient: string): string =>
+  `Encrypt it to the account's age recipient, ${recipient}.`;
+
+async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account: string) {
+  const stored = await rows.get(recipientTable, account);
+  const { recipient, announced } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
+  if (stored !== undefined && recipient !== undefined) return { stored, recipient };
+  const advice = announced
+    ? `The announced one applies from ${isoTime(announced.effective)}.`
+    : 'Its owner sets one with lockholm account recipient, or a quorum with lockholm account announce-recipient.';
+  throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
+}

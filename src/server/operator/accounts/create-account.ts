@@ -1,0 +1,123 @@
+import { accountId, displayName, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { encryptToRecipient } from '../../../base/crypto/age.ts';
+import { ServiceError, validationError } from '../../../base/errors.ts';
+import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
+import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
+import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import {
+  ageRecipient,
+  recipientTable,
+  requireRecipient,
+} from '../../platform/service/custodians/recipients.ts';
+import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { noCustodians } from '../custodians/gate.ts';
+import type { OperatorParts } from '../parts.ts';
+import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
+
+/**
+ * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
+ */
+export const createAccount = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'CreateAccount',
+    input: structure(
+      {
+        Name: displayName,
+        /** Default: a random id. */
+        AccountId: accountId,
+        Recipient: ageRecipient,
+        ...joinMembers,
+      },
+      ['Name', 'AccountId', 'Recipient', ...joinMemberNames],
+    ),
+    output: structure(
+      {
+        AccountId: accountId,
+        Name: displayName,
+        /** The access key of the account's root. */
+        AccessKey: accessKeySecret,
+        Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
+        JoinFile: { type: 'string', sensitive: true },
+        /** With custodians, the encrypted join file replaces both keys. */
+        EncryptedCredentials: text,
+      },
+      ['AccessKey', 'Administrator', 'JoinFile', 'EncryptedCredentials'],
+    ),
+    readOnly: false,
+    approval: {
+      async describe({ Name, AccountId, Recipient, ...join }) {
+        const id = requestedId(AccountId);
+        if (id === undefined) throw validationError('With custodians, a new account needs an id.');
+        if (Recipient === undefined)
+          throw validationError(
+            "With custodians, a new account needs its owner's age recipient (--recipient). The owner gets one with: lockholm account join --new-key",
+          );
+        if ((await getAccount(parts.rows, id)) !== undefined) throw alreadyExists(id);
+        await requireRecipient(Recipient);
+        const effects = [
+          `Create account ${id}, named ${JSON.stringify(Name ?? id)}.`,
+          `Encrypt its access keys to ${Recipient}. The holder of that age key owns the account.`,
+          ...joinEffects(join),
+        ];
+        return { effects, accounts: [id], boundTo: [] };
+      },
+    },
+    audit: ['Name', 'AccountId', 'Recipient', 'Endpoint'],
+    async run(input, call) {
+      const { rows, engine, clock } = parts;
+      const id = requestedId(input.AccountId) ?? randomId();
+      if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
+      const made = await newAccount(engine, clock, id, input.Name ?? id);
+      const administrator = await newAdministrator({ rows, engine, clock }, id);
+      const { accessKeyId } = made.accessKey;
+      call.record.resources.push(rootArn(id));
+      call.record.responseElements = {
+        accountId: id,
+        accessKeyId,
+        administratorAccessKeyId: administrator.accessKey.accessKeyId,
+      };
+      const change = joinChanges(made.change, administrator.change);
+      const joinFile = () =>
+        formatJoinFile(parts, input, made.account, {
+          administrator: administrator.accessKey,
+          root: made.accessKey,
+        });
+      const { Recipient: recipient } = input;
+      if (recipient !== undefined) {
+        if (call.approved === undefined) throw noCustodians();
+        const EncryptedCredentials = await encryptToRecipient(recipient, await joinFile());
+        await call.commit(joinChanges(change, recipientTable.insert(id, { recipient })));
+        return { AccountId: id, Name: made.account.name, EncryptedCredentials };
+      }
+      const file = input.WithJoinFile && { JoinFile: await joinFile() };
+      await call.commit(change);
+      return {
+        ...file,
+        AccountId: id,
+        Name: made.account.name,
+        AccessKey: secretOf(made.accessKey),
+        Administrator: { UserName: ADMINISTRATOR, AccessKey: secretOf(administrator.accessKey) },
+      };
+    },
+  });
+
+function requestedId(AccountId: string | undefined): AccountId | undefined {
+  if (AccountId === undefined) return undefined;
+  if (AccountId === OPERATOR_ACCOUNT) throw alreadyExists(OPERATOR_ACCOUNT);
+  return assertDefined(parseAccountId(AccountId), 'account id');
+}
+
+function randomId(): AccountId {
+  const id = newAccountId();
+  return id === OPERATOR_ACCOUNT ? randomId() : id;
+}
+
+const alreadyExists = (id: AccountId): ServiceError =>
+  new ServiceError(
+    'AlreadyExistsException',
+    id === OPERATOR_ACCOUNT
+      ? `Account ${id} is reserved for the operator.`
+      : `Account ${id} exists. For a further access key: lockholm account create-access-key ${id}`,
+  );

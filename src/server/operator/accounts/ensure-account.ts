@@ -1,0 +1,25 @@
+import { type AccountId, FIRST_ACCOUNT, rootArn } from '../../../base/ids.ts';
+import { type Account, accountTable, getAccount } from '../../platform/auth/accounts.ts';
+import { ignoreConflict } from '../../platform/database/conflict.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
+
+export type EnsureAccount = (id: AccountId, name?: string) => Promise<void>;
+
+/**
+ * Returns a function that creates an account unless it exists. The new account has no access key until `lockholm
+ * account create-access-key` creates one.
+ */
+export const ensureAccount =
+  (rows: Rows, events: EventParts): EnsureAccount =>
+  async (id, name = id) => {
+    // The first start creates this one, with an access key.
+    if (id === FIRST_ACCOUNT || (await getAccount(rows, id)) !== undefined) return;
+    const value: Account = { id, name, created: events.clock.now() };
+    const change = accountTable.insert(id, value);
+    const event = encodeServerEvent(events, 'CreateAccount', { accountId: id }, [rootArn(id)]);
+    // A conflict means that another call has just created it.
+    await commitWithEvent(events, event, (recorded) => rows.commit({ ...change, event: recorded })).catch(
+      ignoreConflict,
+    );
+  };

@@ -1,0 +1,136 @@
+/**
+ * The first account of a new data folder, with a root access key in files that AWS clients read. The secret exists
+ * only in a reply of an engine and in that file. If the server ends between the two, the next start creates another
+ * key. Files that the user removes are not created again.
+ */
+
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readFileIfExists, replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { FIRST_ACCOUNT, type Region, rootArn } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import { markSearched, newStoreMark } from '../../convert/earlier-rows.ts';
+import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../../platform/auth/access-keys.ts';
+import { accountTable, getAccount, newAccount } from '../../platform/auth/accounts.ts';
+import { ignoreConflict } from '../../platform/database/conflict.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges, settingTable } from '../../platform/database/table.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
+import { credentialsSection } from './aws-files.ts';
+import { keepClientConfig, writeClientConfig } from './client-config.ts';
+
+export interface FirstStartParts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly events: EventParts;
+  readonly data: string;
+  /** The URL for clients on this machine. */
+  readonly endpoint: string;
+  /** The default Region of clients. */
+  readonly region: Region;
+  /** The certificate authority that clients must trust, if it belongs to this folder. */
+  readonly caBundle?: string | undefined;
+  readonly log: Log;
+}
+
+interface FirstKey {
+  readonly accessKeyId: string;
+  /** The files were written. From then on they belong to the user. */
+  readonly written: boolean;
+}
+const firstKeyTable = settingTable.as<FirstKey>();
+
+const ACCOUNT_NAME = 'default';
+const ROW_ID = 'first-access-key';
+
+/** Creates the first account if needed, and updates the files for AWS clients. Call it once the server listens. */
+export async function prepareClients(parts: FirstStartParts): Promise<void> {
+  const { rows, data } = parts;
+  await markSearched(rows);
+  const first = await rows.get(firstKeyTable, ROW_ID);
+  // With custodians, a removed or rolled-back row must not yield a new root access key.
+  if (first?.value.written || (await getRules(rows)) !== undefined) return keepClientConfig(parts);
+  if (first === undefined) await createFirstAccount(parts);
+  else if (!(await holdsKey(data, first.value.accessKeyId))) await replaceFirstKey(parts, first);
+  await writeClientConfig(parts);
+  await markWritten(rows);
+}
+
+/** Creates the first account of several nodes. It has no access key, because a node's disk is no place for one. */
+export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
+  await markSearched(rows);
+  if ((await getAccount(rows, FIRST_ACCOUNT)) !== undefined || (await getRules(rows)) !== undefined) return;
+  const created = events.clock.now();
+  const account = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });
+  const change = joinChanges(account, newStoreMark(created));
+  const event = encodeServerEvent(events, 'CreateAccount', { accountId: FIRST_ACCOUNT }, [
+    rootArn(FIRST_ACCOUNT),
+  ]);
+  // A conflict means that another node has just created it.
+  await commitWithEvent(events, event, () => rows.commit({ ...change, event })).catch(ignoreConflict);
+}
+
+const credentialsPath = (data: string): string => join(data, 'credentials');
+
+async function createFirstAccount(parts: FirstStartParts): Promise<void> {
+  const { accessKey, change } = await newAccount(
+    parts.engine,
+    parts.events.clock,
+    FIRST_ACCOUNT,
+    ACCOUNT_NAME,
+  );
+  const mark = newStoreMark(parts.events.clock.now());
+  await commit(parts, 'CreateAccount', accessKey, undefined, joinChanges(change, mark));
+}
+
+/** Replaces a key whose secret was lost before it was written. */
+async function replaceFirstKey(parts: FirstStartParts, first: Stored<FirstKey>): Promise<void> {
+  const { rows, engine, events } = parts;
+  const accessKey = await newRootAccessKey(engine, events.clock, FIRST_ACCOUNT);
+  const lost = await rows.get(accessKeyTable, first.value.accessKeyId);
+  const deactivation = lost ? accessKeyTable.update(lost, { ...lost.value, status: 'Inactive' }) : {};
+  await commit(parts, 'CreateAccessKey', accessKey, first, joinChanges(accessKey.change, deactivation));
+}
+
+async function commit(
+  { rows, events, data, log }: FirstStartParts,
+  name: 'CreateAccount' | 'CreateAccessKey',
+  accessKey: NewAccessKey,
+  previous: Stored<FirstKey> | undefined,
+  change: RowsChange,
+): Promise<void> {
+  const { accessKeyId, secret } = accessKey;
+  const facts = { accountId: FIRST_ACCOUNT, accessKeyId };
+  const marker = firstKeyTable.upsert(ROW_ID, previous, { accessKeyId, written: false });
+  await setAside(data, log);
+  await commitWithEvent(events, encodeServerEvent(events, name, facts, [rootArn(FIRST_ACCOUNT)]), (event) =>
+    rows.commit({ ...joinChanges(change, marker), event }),
+  );
+  const section = credentialsSection('default', { accessKeyId, secretAccessKey: secret });
+  await replaceFileDurably(credentialsPath(data), section, 0o600);
+  log.info('made a root access key', { account: FIRST_ACCOUNT, accessKeyId, file: credentialsPath(data) });
+}
+
+/** Renames an existing credentials file, so that it is not overwritten. */
+async function setAside(data: string, log: Log): Promise<void> {
+  const path = credentialsPath(data);
+  if ((await readFileIfExists(path)) === undefined) return;
+  const kept = `${path}.${Date.now()}.old`;
+  await rename(path, kept);
+  log.warn('a credentials file was there before the first access key: it is kept', { file: kept });
+}
+
+/** Whether the file has this key. It is written as a whole or not at all. */
+async function holdsKey(data: string, accessKeyId: string): Promise<boolean> {
+  const text = await readFileIfExists(credentialsPath(data));
+  return text?.split('\n').includes(`aws_access_key_id = ${accessKeyId}`) ?? false;
+}
+
+async function markWritten(rows: Rows): Promise<void> {
+  const first = await rows.get(firstKeyTable, ROW_ID);
+  if (first === undefined) throw new Error('the row of the first access key is gone');
+  const value: FirstKey = { ...first.value, written: true };
+  await rows.commit(firstKeyTable.update(first, value));
+}

@@ -1,0 +1,124 @@
+import {
+  accountId,
+  count,
+  flag,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../base/aws/operator-shapes.ts';
+import { limitsOf } from '../../platform/api/limits.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import { bytesOf, noAmounts } from '../../platform/database/charges.ts';
+import type { LedgerEntry } from '../../platform/database/contract.ts';
+import { recount } from '../../platform/database/recount.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { bucketTable, objectTable, partTable, versionTable } from '../../services/s3/index.ts';
+import type { OperatorParts } from '../parts.ts';
+
+export type StorageUsage = ValueOf<typeof output>;
+
+const content = structure({ Objects: count, Bytes: count });
+const output = structure({
+  Accounts: listOf(
+    structure(
+      {
+        AccountId: accountId,
+        /** The sum of the next three, which counts towards `Limit`. */
+        Bytes: count,
+        RowBytes: count,
+        ContentBytes: count,
+        /** The provisioned size of its volumes and snapshots. */
+        VolumeBytes: count,
+        /** The blocks that it has written to them. Absent if there are none, or the volume host has not reported yet. */
+        BlockBytes: count,
+        /** Absent if the account has no limit, or the default that depends on the free space. */
+        Limit: count,
+        HasDefaultShare: flag,
+        Hsms: count,
+        HsmLimit: count,
+        Buckets: listOf(
+          structure({
+            Name: text,
+            Current: content,
+            /** Versions that are not current, and delete markers. */
+            Older: content,
+            /** Parts of uploads that are not complete. */
+            Parts: content,
+          }),
+        ),
+      },
+      ['BlockBytes', 'Limit', 'HsmLimit'],
+    ),
+  ),
+});
+
+/** Reads the ledger. */
+export const getStorageUsage = ({ rows, store, ledger }: OperatorParts) =>
+  operatorOperation({
+    name: 'GetStorageUsage',
+    /** Default: all accounts. */
+    input: structure({ AccountId: accountId }, ['AccountId']),
+    output,
+    readOnly: true,
+    audit: ['AccountId'],
+    async run({ AccountId }) {
+      const all = await listAccounts(rows);
+      const wanted = all.filter(({ id }) => id === (AccountId ?? id));
+      if (AccountId !== undefined && wanted.length === 0) throw noSuchAccount(AccountId);
+      const usage = new Map((await store.usage(AccountId)).map((each) => [each.account, each]));
+      const cut = await store.cut();
+      const bucketsOf = bucketsIn(await cut.ledger().finally(() => cut.close()));
+      const Accounts = wanted.map((account) => {
+        const used = usage.get(account.id) ?? noAmounts();
+        const { bytes, processes } = limitsOf({ account, isAlone: all.length === 1 });
+        const BlockBytes = ledger.blocks.bytes.get(account.id);
+        return {
+          AccountId: account.id,
+          Bytes: bytesOf(used),
+          RowBytes: used.rowBytes,
+          ContentBytes: used.contentBytes,
+          VolumeBytes: used.provisionedBytes,
+          ...(BlockBytes !== undefined && { BlockBytes }),
+          ...(bytes !== 'share' && Number.isFinite(bytes) && { Limit: bytes }),
+          HasDefaultShare: bytes === 'share',
+          Hsms: used.processes,
+          ...(Number.isFinite(processes) && { HsmLimit: processes }),
+          Buckets: bucketsOf(account.id),
+        };
+      });
+      return { Accounts };
+    },
+  });
+
+/** Returns a function that describes the buckets of an account. */
+function bucketsIn(entries: readonly LedgerEntry[]) {
+  const byPlace = new Map(entries.map((entry) => [`${entry.table}/${entry.bucket}`, entry]));
+  const owned = Map.groupBy(
+    entries.filter(({ table }) => table === bucketTable.name),
+    ({ account }) => account,
+  );
+  const contentOf = ({ name }: { readonly name: string }, bucket: string) => {
+    const { rowCount, contentBytes } = byPlace.get(`${name}/${bucket}`) ?? noAmounts();
+    return { Objects: rowCount, Bytes: contentBytes };
+  };
+  return (account: string) =>
+    (owned.get(account) ?? []).map(({ bucket }) => ({
+      Name: bucket,
+      Current: contentOf(objectTable, bucket),
+      Older: contentOf(versionTable, bucket),
+      Parts: contentOf(partTable, bucket),
+    }));
+}
+
+/** Counts all rows again. `Corrected` is the number of entries of the ledger that were wrong. */
+export const recountStorage = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'RecountStorage',
+    input: structure({}),
+    output: structure({ Corrected: count }),
+    readOnly: false,
+    audit: [],
+    run: async () => ({ Corrected: (await recount(parts)).length }),
+  });

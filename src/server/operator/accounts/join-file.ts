@@ -1,0 +1,42 @@
+/** The file with which a tenant joins a server: docs/internals/formats/join-file.md. */
+
+import Type, { type Static } from 'typebox';
+import { certificatesIn } from '../../../base/files/trust/validity.ts';
+
+export const JOIN_FORMAT = 'lockholm-join/1';
+/** A URL without user, path or query. */
+export const ENDPOINT_PATTERN = '^https?://[A-Za-z0-9_.:\\[\\]-]{1,261}$';
+export const MAX_CA_LENGTH = 16_384;
+
+const closed = { additionalProperties: false };
+const matching = (pattern: string) => Type.String({ pattern });
+const accessKey = Type.Object(
+  { accessKeyId: matching('^[A-Z0-9]{16,128}$'), secretAccessKey: matching('^[A-Za-z0-9/+=]{16,128}$') },
+  closed,
+);
+
+/** Values are copied into AWS's settings files, where a line break could add a `credential_process`. */
+export const joinFileSchema = Type.Object(
+  {
+    format: Type.Literal(JOIN_FORMAT),
+    account: matching('^[0-9]{12}$'),
+    name: Type.String({ maxLength: 256 }),
+    endpoint: matching(ENDPOINT_PATTERN),
+    region: matching('^[a-z0-9-]{1,64}$'),
+    ca: Type.Optional(Type.String({ maxLength: MAX_CA_LENGTH })),
+    logKey: Type.Optional(matching('^[!-~]{1,512}$')),
+    administrator: Type.Optional(accessKey),
+    root: accessKey,
+  },
+  closed,
+);
+export type JoinFile = Static<typeof joinFileSchema>;
+
+/** Returns the certificates of a PEM text without anything else, such as a private key. Undefined if there is none, or a damaged one. */
+export function onlyCertificates(pem: string): string | undefined {
+  try {
+    return certificatesIn(pem).join('') || undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,64 @@
+import {
+  accessKeyId,
+  accountId,
+  isoTime,
+  listOf,
+  oneOf,
+  structure,
+  text,
+} from '../../../base/aws/operator-shapes.ts';
+import { assertDefined, parseAccountId } from '../../../base/ids.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { getAccount } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { OperatorParts } from '../parts.ts';
+
+const listed = structure(
+  {
+    AccessKeyId: accessKeyId,
+    AccountId: accountId,
+    Status: oneOf('Active', 'Inactive'),
+    Created: text,
+    /** Absent until the key is named. */
+    Name: text,
+  },
+  ['Name'],
+);
+
+const output = structure({ AccessKeys: listOf(listed) });
+
+/** Lists by account, then by age. Secrets cannot be listed, because only the engine can open them. */
+export const listAccessKeys = ({ rows }: OperatorParts) =>
+  operatorOperation({
+    name: 'ListAccessKeys',
+    // Without an account, the keys of all accounts are listed.
+    input: structure({ AccountId: accountId }, ['AccountId']),
+    output,
+    readOnly: true,
+    audit: ['AccountId'],
+    async run({ AccountId }) {
+      if (AccountId !== undefined) await requireAccount(rows, AccountId);
+      const all = await Array.fromAsync(scanAll(rows, accessKeyTable, ''));
+      const keys = all.filter(({ value }) => (AccountId ?? value.account) === value.account);
+      keys.sort(
+        (a, b) => a.value.account.localeCompare(b.value.account) || a.value.created - b.value.created,
+      );
+      return {
+        AccessKeys: keys.map(({ id, value }) => ({
+          AccessKeyId: id,
+          AccountId: value.account,
+          Status: value.status,
+          Created: isoTime(value.created),
+          ...(value.name !== undefined && { Name: value.name }),
+        })),
+      };
+    },
+  });
+
+async function requireAccount(rows: Rows, id: string): Promise<void> {
+  const account = await getAccount(rows, assertDefined(parseAccountId(id), 'account id'));
+  if (account === undefined) throw noSuchAccount(id);
+}

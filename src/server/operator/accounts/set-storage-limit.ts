@@ -1,0 +1,45 @@
+import { accountId, count, flag, structure } from '../../../base/aws/operator-shapes.ts';
+import { rootArn } from '../../../base/ids.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { OperatorParts } from '../parts.ts';
+
+/** Sets the limits of an account: docs/internals/decisions/ledger.md. */
+export const setStorageLimit = ({ rows }: OperatorParts) =>
+  operatorOperation({
+    name: 'SetStorageLimit',
+    /**
+     * `Limit` is in bytes. Without it, the default applies, or no limit with `Unlimited`, or the present one with
+     * `KeepLimit`. Without `Hsms`, that limit stays.
+     */
+    input: structure(
+      {
+        AccountId: accountId,
+        Limit: { ...count, min: 0 },
+        Unlimited: flag,
+        KeepLimit: flag,
+        Hsms: { ...count, min: 0 },
+      },
+      ['Limit', 'Unlimited', 'KeepLimit', 'Hsms'],
+    ),
+    output: structure({}),
+    readOnly: false,
+    audit: ['AccountId', 'Limit', 'Unlimited', 'KeepLimit', 'Hsms'],
+    async run({ AccountId, Limit, Unlimited, KeepLimit, Hsms }, call) {
+      const found = await rows.get(accountTable, AccountId);
+      if (found === undefined) throw noSuchAccount(AccountId);
+      const { storageLimit: present, ...account } = found.value;
+      const kept = KeepLimit ? present : undefined;
+      const storageLimit = Limit ?? (Unlimited ? null : kept);
+      call.record.resources.push(rootArn(account.id));
+      await call.commit(
+        accountTable.update(found, {
+          ...account,
+          ...(storageLimit !== undefined && { storageLimit }),
+          ...(Hsms !== undefined && { hsmLimit: Hsms }),
+        }),
+      );
+      return {};
+    },
+  });

@@ -1,0 +1,78 @@
+import { accessKeyId, displayName, structure } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { OperatorParts } from '../parts.ts';
+
+const status = { type: 'string', enum: ['Active', 'Inactive'] } as const;
+const members = { AccessKeyId: accessKeyId, Status: status, Name: displayName };
+
+const output = structure({ ...members, AccountId: { type: 'string' } }, ['Name']);
+
+/** Sets the status or name of an access key. An inactive key is refused from the next request on. */
+export const updateAccessKey = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'UpdateAccessKey',
+    input: structure(members, ['Status', 'Name']),
+    output,
+    readOnly: false,
+    approval: {
+      isExempt: ({ Status }) => Status !== 'Active',
+      async describe({ AccessKeyId, Status, Name }) {
+        if (Status !== 'Active' || Name !== undefined)
+          throw validationError('Only the activation of an access key is requested.');
+        const stored = await parts.rows.get(accessKeyTable, AccessKeyId);
+        if (stored === undefined) throw noSuchAccessKey(AccessKeyId);
+        const { principal, account } = stored.value;
+        return {
+          effects: [
+            `Activate access key ${AccessKeyId}. Anyone who ever had its secret can then act as ${principal}.`,
+          ],
+          accounts: [account],
+          boundTo: [stored.version],
+        };
+      },
+    },
+    audit: ['AccessKeyId', 'Status', 'Name'],
+    async run({ AccessKeyId, Status, Name }, call) {
+      const stored = await parts.rows.get(accessKeyTable, AccessKeyId);
+      if (stored === undefined) throw noSuchAccessKey(AccessKeyId);
+      call.record.resources.push(stored.value.principal);
+      const value: AccessKey = {
+        ...stored.value,
+        ...(Status !== undefined && { status: Status }),
+        ...(Name !== undefined && { name: Name }),
+      };
+      const { account, name } = value;
+      const withdrawal =
+        value.status === 'Inactive' && stored.value.status === 'Active'
+          ? await withdrawAnnouncement(parts, account)
+          : {};
+      await call.commit(joinChanges(accessKeyTable.update(stored, value), withdrawal));
+      return {
+        AccessKeyId,
+        AccountId: account,
+        Status: value.status,
+        ...(name !== undefined && { Name: name }),
+      };
+    },
+  });
+
+/**
+ * Cancels an announced recipient, to which the account may now be unable to object. The row is written in any case, so
+ * that a concurrent announcement conflicts with it.
+ */
+async function withdrawAnnouncement(
+  { rows, clock, clockGuard }: OperatorParts,
+  account: string,
+): Promise<RowsChange> {
+  if ((await getRules(rows)) === undefined) return {};
+  const stored = await rows.get(recipientTable, account);
+  const { announced: _, ...kept } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
+  return recipientTable.upsert(account, stored, kept);
+}

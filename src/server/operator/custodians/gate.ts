@@ -1,0 +1,298 @@
+/** Enforces what follows from an operation's declaration: approval, and an entry in tenants' logs. See docs/internals/decisions/approvals.md. */
+
+import { hash, randomUUID } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { Operation } from '../../../base/aws/call.ts';
+import { isoTime, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { DAY_MS } from '../../../base/clock.ts';
+import { ServiceError, validationError } from '../../../base/errors.ts';
+import { accountInArn, assertDefined } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import { quorumFor, refused } from '../../../verify/approvals/quorum.ts';
+import { ensureIdentity } from '../../log/identity.ts';
+import type { ServerTree } from '../../log/tree/tree.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges, settingTable } from '../../platform/database/table.ts';
+import {
+  type ApprovedAction,
+  actionTable,
+  REQUEST_DAYS,
+  type Statement,
+} from '../../platform/service/custodians/actions.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
+import {
+  quorumInWords,
+  RULES_ROW,
+  type RulesRecord,
+  rulesTable,
+} from '../../platform/service/custodians/rules.ts';
+import { tenantLogOf } from '../../platform/service/operator/declarations.ts';
+import {
+  type Description,
+  type OperatorCall,
+  type OperatorOperation,
+  unlistedOperation,
+} from '../../platform/service/operator/operation.ts';
+import { rulesRolledBack } from '../../seal/domain-keys/errors.ts';
+
+export interface GateParts {
+  readonly rows: Rows;
+  /** Returns the serial number of the rules that is sealed in the domain state, or 0. */
+  readonly sealedRules: () => number;
+}
+
+export interface EnforcingParts extends GateParts {
+  readonly tree: Pick<ServerTree, 'beforeAction'>;
+}
+
+interface CoveredOperation extends EnforcingParts {
+  readonly operation: Operation<unknown, unknown, unknown, RowsChange>;
+  readonly coverage: Exclude<OperatorOperation['approval'], 'none'>;
+}
+
+/** The journal would truncate a larger statement and signatures, and tenants could not verify them. */
+const MAX_EVIDENCE_BYTES = 26 * 1024;
+export const signedFile = { type: 'string', max: 64 * 1024 } as const;
+
+/** Returns the row of the rules. Rejects with DomainError if it was removed, or replaced by an earlier version. */
+export async function loadRules({ rows, sealedRules }: GateParts): Promise<Stored<RulesRecord> | undefined> {
+  const sealed = sealedRules();
+  const [stored] = await rows.getTogether([[rulesTable, RULES_ROW]]);
+  if ((stored?.value.serial ?? 0) < sealed) throw rulesRolledBack();
+  return stored;
+}
+
+/** Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request. */
+export function enforceApproval(
+  declared: OperatorOperation,
+  { rows, sealedRules, tree }: EnforcingParts,
+): readonly Operation[] {
+  const operation = withTenantLog(declared, rows);
+  const covered = operation.approval !== 'none' && {
+    rows,
+    sealedRules,
+    tree,
+    operation,
+    coverage: operation.approval,
+  };
+  const guarded: Operation = {
+    ...operation,
+    input: { ...operation.input, members: { ...operation.input.members, Approval: signedFile } },
+    run(given, call) {
+      const { Approval, ...input } = given as JsonObject;
+      if (typeof Approval !== 'string')
+        return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
+      // Otherwise a forged request could make `lockholm custodians run` call any operation, under a harmless description.
+      if (!covered) throw refused(`${operation.name} is not run from a request.`);
+      return runApproved(covered, input, Approval, call);
+    },
+  };
+  return covered ? [guarded, requestOperation(covered)] : [guarded];
+}
+
+/** The pipeline copies an event to the accounts of its resources, so a change to an account must name one. */
+function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperation {
+  const log = tenantLogOf(operation.declaration);
+  if (log !== 'all' && log !== 'account') return operation;
+  return {
+    ...operation,
+    async run(input, call) {
+      if (log === 'all') await copyEventTo('all', call, rows);
+      const commit = (change: RowsChange): Promise<void> => {
+        if (log === 'account' && !call.record.resources.some(accountInArn))
+          throw new Error(`${operation.name} changes an account without naming it for its log`);
+        return call.commit(change);
+      };
+      return operation.run(input, { ...call, commit }, null);
+    },
+  };
+}
+
+async function runAlone(covered: CoveredOperation, input: JsonObject, call: OperatorCall): Promise<unknown> {
+  const { operation, coverage } = covered;
+  if (coverage.isExempt?.(input)) return operation.run(input, call, null);
+  const stored = await loadRules(covered);
+  if (stored !== undefined || coverage.newRules !== undefined)
+    throw new ServiceError(
+      'ApprovalRequiredException',
+      `One operator cannot do this alone: it needs the approval of ${neededFor(covered, stored)}. ` +
+        'To ask for it, repeat the command with --request FILE --by YOUR-NAME --reason TEXT',
+    );
+  const commit = (change: RowsChange) => call.commit(joinChanges(change, expectRules(stored)));
+  return operation.run(input, { ...call, commit }, null);
+}
+
+async function runApproved(
+  covered: CoveredOperation,
+  input: JsonObject,
+  file: string,
+  call: OperatorCall,
+): Promise<unknown> {
+  if (await isRepetition(covered, input, file)) return covered.operation.run(input, call, null);
+  const stored = await loadRules(covered);
+  const approved = await checkRequest(covered, stored, input, file, call);
+  const { statement, signatures, approvers } = approved;
+  const approval = { statement, signatures, approvers };
+  requireSmall(approval);
+  // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put in force.
+  const rules = (await covered.coverage.newRules?.(input)) ?? assertDefined(stored, 'rules').value.rules;
+  if (!covered.coverage.isUnwitnessed) await covered.tree.beforeAction(statement.id, rules);
+  const noNewAccount = await copyEventTo(approved.accounts, call, covered.rows);
+  // An account whose log lacks a change of the rules would fail its check at the next approval.
+  const conditions = joinChanges(expectRules(stored), covered.coverage.newRules ? noNewAccount : {});
+  let isSpent = false;
+  const commit = async (change: RowsChange): Promise<void> => {
+    // The operation has read its rows again since the check, and a concurrent call may have changed them.
+    if (!isDescribedBy(statement, await covered.coverage.describe(input), stored)) throw effectsChanged();
+    call.record.additionalEventData = { ...call.record.additionalEventData, approval };
+    await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), conditions));
+    isSpent = true;
+  };
+  const approvedCall = { ...call, approved, commit };
+  const output = await covered.operation.run(input, approvedCall, null);
+  if (!isSpent) await commit({});
+  return output;
+}
+
+/**
+ * Whether the request was spent on this very call, which needs no approval any more. That is so for a promotion that was
+ * interrupted after its commit, and the operator must be able to complete it with the same command.
+ */
+async function isRepetition(
+  { rows, operation, coverage }: CoveredOperation,
+  input: JsonObject,
+  content: string,
+): Promise<boolean> {
+  if (!coverage.isExempt?.(input)) return false;
+  const { statement } = (await import('../../../verify/approvals/verify.ts')).parseSignedFile(content);
+  const spent = (await rows.get(actionTable, statement.id))?.value.statement;
+  return spent?.operation === operation.name && isDeepStrictEqual(spent.input, input);
+}
+
+/** A request must be unspent, signed by the right people for this call, and still a true description of it. */
+async function checkRequest(
+  covered: CoveredOperation,
+  stored: Stored<RulesRecord> | undefined,
+  input: JsonObject,
+  content: string,
+  { record, time }: OperatorCall,
+): Promise<ApprovedAction> {
+  const { rows, coverage } = covered;
+  const { parseSignedFile, verifyRequest } = await import('../../../verify/approvals/verify.ts');
+  const file = parseSignedFile(content);
+  const { statement } = file;
+  record.additionalEventData = { request: statement.id };
+  const spent = await rows.get(actionTable, statement.id);
+  if (spent !== undefined) throw refused(`This request was run already, at ${isoTime(spent.value.time)}.`);
+  const signed = verifyRequest(file, { ...(await expectationOf(covered, stored, input)), now: time });
+  const voidId = `void-request/${statement.id}`;
+  if (await rows.get(voidTable, voidId)) throw effectsChanged();
+  const description = await coverage.describe(input);
+  if (isDescribedBy(statement, description, stored))
+    return { statement, ...signed, accounts: description.accounts, time };
+  await rows.commit(voidTable.insert(voidId, { time }));
+  throw effectsChanged();
+}
+
+/** Signed requests that were refused as outdated. They stay void even if no version shows the change, as with a clock that is set back. */
+const voidTable = settingTable.as<{ readonly time: number }>();
+
+/** Rules that were changed and changed back have their former hash, but not their former time. */
+const stateOf = ({ boundTo }: Description, stored: Stored<RulesRecord> | undefined): string =>
+  hash('sha256', JSON.stringify([stored?.value.changed ?? 0, ...boundTo]));
+
+const isDescribedBy = (
+  { effects, state }: Statement,
+  description: Description,
+  stored: Stored<RulesRecord> | undefined,
+): boolean => isDeepStrictEqual(effects, description.effects) && state === stateOf(description, stored);
+
+/** Throws ApprovalRefusedException unless these are the sentences that were signed. */
+export function requireEffects(
+  signed: { readonly statement: Statement } | undefined,
+  effects: readonly string[],
+): void {
+  if (!isDeepStrictEqual(effects, signed?.statement.effects)) throw effectsChanged();
+}
+
+export const effectsChanged = (): ServiceError =>
+  refused('What would happen now differs from what the approvers read. Make a new request.');
+
+const draftedRequest = structure({ Request: text, Needs: text });
+export type DraftedRequest = ValueOf<typeof draftedRequest>;
+
+const requestOperation = (covered: CoveredOperation): Operation =>
+  unlistedOperation(
+    { reveals: 'inventory', writes: 'nothing' },
+    {
+      name: `Request${covered.operation.name}`,
+      input: structure({
+        Input: covered.operation.input,
+        Requester: { type: 'string', min: 1, max: 64 },
+        Reason: { type: 'string', min: 1, max: 1000 },
+      }),
+      output: draftedRequest,
+      readOnly: true,
+      audit: ['Requester', 'Reason'],
+      async run({ Input, Requester: requester, Reason: reason }, call) {
+        const stored = await loadRules(covered);
+        const { subject, rules, newRules } = await expectationOf(covered, stored, Input as JsonObject);
+        const Needs = neededFor(covered, stored);
+        if (!(rules ?? newRules)?.people.some(({ name }) => name === requester))
+          throw refused(`${requester} is not in the rules, and so cannot request anything.`);
+        const description = await covered.coverage.describe(subject.input);
+        const notAfter = isoTime(call.time + REQUEST_DAYS * DAY_MS);
+        const statement: Statement = {
+          v: 1,
+          id: randomUUID(),
+          effects: description.effects,
+          state: stateOf(description, stored),
+          requester,
+          reason,
+          notAfter,
+          ...subject,
+        };
+        requireSmall(statement);
+        call.record.additionalEventData = { request: statement.id };
+        return { Request: JSON.stringify({ statement, signatures: [] }), Needs };
+      },
+    },
+  );
+
+async function expectationOf(
+  { rows, operation, coverage }: CoveredOperation,
+  stored: Stored<RulesRecord> | undefined,
+  input: JsonObject,
+) {
+  const newRules = await coverage.newRules?.(input);
+  if (stored === undefined && newRules === undefined) throw noCustodians();
+  const { rules, hash = '' } = stored?.value ?? {};
+  const identity = await ensureIdentity(rows);
+  return {
+    rules,
+    newRules,
+    subject: { ...identity, action: coverage.action, operation: operation.name, input, rules: hash },
+  };
+}
+
+export const noCustodians = (): ServiceError =>
+  refused(
+    'This server has no custodians, so it takes no approvals. To appoint them: lockholm custodians init',
+  );
+
+function neededFor({ coverage }: CoveredOperation, stored: Stored<RulesRecord> | undefined): string {
+  if (stored === undefined) return 'everyone in the rules';
+  const quorum = `${quorumInWords(quorumFor(stored.value.rules, coverage.action))} besides the requester`;
+  return coverage.newRules === undefined ? quorum : `${quorum}, and of everyone with a new key`;
+}
+
+/** A change of the rules during a call makes it run again, under the new rules. */
+const expectRules = (stored: Stored<RulesRecord> | undefined): RowsChange =>
+  stored === undefined ? rulesTable.expectAbsent(RULES_ROW) : rulesTable.expect(stored);
+
+function requireSmall(evidence: object): void {
+  if (Buffer.byteLength(JSON.stringify(evidence)) > MAX_EVIDENCE_BYTES)
+    throw validationError(
+      `A request and its signatures may have at most ${MAX_EVIDENCE_BYTES} bytes. Split it.`,
+    );
+}

@@ -1,0 +1,29 @@
+/**
+ * Gives the settings that await approval a version, which their file lacks. A request is bound to it, and so stays void
+ * when the file is changed and then changed back.
+ */
+
+import { hash } from 'node:crypto';
+import type { JsonObject } from '../../../base/text/json.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
+
+/** `digest` is that of the given settings, or empty while none awaits approval. */
+const heldTable = settingTable.as<{ readonly digest: string; readonly withdrawals: number }>();
+const ROW_ID = 'held-settings';
+
+/** Returns how often settings that awaited approval were replaced by others. */
+export const countWithdrawals = async (rows: Rows): Promise<number> =>
+  (await rows.get(heldTable, ROW_ID))?.value.withdrawals ?? 0;
+
+/** Call it at each start and reload, with the given settings if any of them is held back. */
+export const recordHeldSettings = (rows: Rows, given: JsonObject | undefined): Promise<void> =>
+  retryConflicts(async () => {
+    const digest = given === undefined ? '' : hash('sha256', JSON.stringify(given));
+    const stored = await rows.get(heldTable, ROW_ID);
+    const before = stored?.value ?? { digest: '', withdrawals: 0 };
+    if (digest === before.digest) return;
+    const withdrawals = before.withdrawals + (before.digest === '' ? 0 : 1);
+    await rows.commit(heldTable.upsert(ROW_ID, stored, { digest, withdrawals }));
+  });

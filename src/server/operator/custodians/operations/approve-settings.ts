@@ -1,0 +1,48 @@
+import { structure } from '../../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../../base/errors.ts';
+import { rulesTable } from '../../../platform/service/custodians/rules.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { loadRules, noCustodians, requireEffects } from '../gate.ts';
+import { countWithdrawals } from '../held-settings.ts';
+import type { CustodianParts } from '../parts.ts';
+import { changesInWords, settingsInWords } from '../words.ts';
+
+/** Approves the settings that the server has read, but holds back because they differ from the approved ones. */
+export const approveSettings = (parts: CustodianParts) =>
+  operatorOperation({
+    name: 'ApproveSettings',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      async describe() {
+        const { effects, stored } = await plan(parts);
+        return {
+          effects,
+          accounts: 'all',
+          boundTo: [stored.value.serial, await countWithdrawals(parts.rows)],
+        };
+      },
+    },
+    audit: [],
+    async run(_, call) {
+      const { stored, settings, effects } = await plan(parts);
+      // Two reloads could change the settings and change them back between the gate's checks.
+      requireEffects(call.approved, effects);
+      await call.commit(
+        rulesTable.update(stored, { ...stored.value, settings, serial: stored.value.serial + 1 }),
+      );
+      await parts.adoptRules();
+      return {};
+    },
+  });
+
+async function plan(parts: CustodianParts) {
+  const stored = await loadRules(parts);
+  if (stored === undefined) throw noCustodians();
+  const settings = parts.givenSettings();
+  const effects = changesInWords(settingsInWords(stored.value.settings), settingsInWords(settings));
+  if (effects.length === 0)
+    throw validationError('No setting awaits approval. Change it first, and reload or restart the server.');
+  return { stored, settings, effects };
+}

@@ -1,0 +1,73 @@
+import { hash } from 'node:crypto';
+import { flag, structure } from '../../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../../base/errors.ts';
+import { canonicalJson } from '../../../../base/text/canonical-json.ts';
+import { checkPendingDelays } from '../../../orders/checks.ts';
+import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { loadRules, requireEffects } from '../gate.ts';
+import type { CustodianParts } from '../parts.ts';
+import { changesInWords, rulesInWords, settingsInWords } from '../words.ts';
+
+interface Input {
+  readonly Rules: string;
+  readonly First: boolean;
+}
+
+const newRules = async ({ Rules }: Input) =>
+  (await import('../../../../verify/approvals/rules-file.ts')).parseRules(Rules);
+
+/** Appoints the first custodians, or replaces the rules. No operation removes them. */
+export const putRules = (parts: CustodianParts) =>
+  operatorOperation({
+    name: 'PutRules',
+    input: structure({ Rules: { type: 'string', max: 16 * 1024 }, First: flag }),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      newRules,
+      describe: async (input) => ({
+        effects: (await plan(input, parts)).effects,
+        accounts: 'all',
+        boundTo: [],
+      }),
+    },
+    audit: ['First'],
+    async run(input, call) {
+      const { stored, rules, settings, effects } = await plan(input, parts);
+      // Two reloads could change the settings and change them back between the gate's checks.
+      requireEffects(call.approved, effects);
+      await call.commit(
+        rulesTable.upsert(RULES_ROW, stored, {
+          rules,
+          settings,
+          hash: hash('sha256', canonicalJson(rules), 'hex'),
+          serial: (stored?.value.serial ?? 0) + 1,
+          established: stored?.value.established ?? call.time,
+          changed: call.time,
+        }),
+      );
+      await parts.adoptRules();
+      return {};
+    },
+  });
+
+async function plan(input: Input, parts: CustodianParts) {
+  if (parts.isDev)
+    throw validationError(
+      'This data folder was created with --dev, which accepts any signature. Custodians could not protect it.',
+    );
+  const stored = await loadRules(parts);
+  if (input.First && stored)
+    throw validationError('This server has custodians. Use: lockholm custodians change');
+  if (!input.First && !stored)
+    throw validationError('This server has no custodians. Use: lockholm custodians init');
+  const rules = await newRules(input);
+  await checkPendingDelays(parts.rows, rules);
+  const settings = stored?.value.settings ?? parts.givenSettings();
+  const effects = stored
+    ? changesInWords(rulesInWords(stored.value.rules), rulesInWords(rules))
+    : ['Appoint custodians. This cannot be undone.', ...rulesInWords(rules), ...settingsInWords(settings)];
+  if (effects.length === 0) throw validationError('These rules are in force already.');
+  return { stored, rules, settings, effects };
+}

@@ -1,0 +1,47 @@
+import { structure, text } from '../../../../base/aws/operator-shapes.ts';
+import { refused } from '../../../../verify/approvals/quorum.ts';
+import { ADDITIONAL_MAX } from '../../../platform/audit/event-body.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { actionTable } from '../../../platform/service/custodians/actions.ts';
+import { copyEventTo } from '../../../platform/service/custodians/copy-event.ts';
+import { rulesTable } from '../../../platform/service/custodians/rules.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type GateParts, loadRules, noCustodians, signedFile } from '../gate.ts';
+
+/** Records a reviewer's signed finding on an approved action. A finding cannot be replaced. */
+export const reviewAction = (parts: GateParts) =>
+  operatorOperation({
+    name: 'ReviewAction',
+    input: structure({ Finding: signedFile }),
+    output: structure({ Reviewer: text }),
+    readOnly: false,
+    audit: [],
+    async run({ Finding }, call) {
+      const { parseSignedFile, verifyFinding } = await import('../../../../verify/approvals/verify.ts');
+      const file = parseSignedFile(Finding);
+      const { id } = file.statement;
+      call.record.additionalEventData = { request: id };
+      if (file.finding === undefined) throw refused('This file is a request, not a finding.');
+      const rules = await loadRules(parts);
+      if (rules === undefined) throw noCustodians();
+      const action = await parts.rows.get(actionTable, id);
+      if (action === undefined) throw refused(`This server has not run an action ${id}.`);
+      if (action.value.review) throw refused(`${action.value.review.name} has reviewed this action already.`);
+      const review = {
+        ...verifyFinding(file, action.value, rules.value.rules),
+        ...file.finding,
+        time: call.time,
+      };
+      // The finding's signature covers the statement, so a check of only the new entries needs it here.
+      const { statement, signatures, approvers } = action.value;
+      const evidence = { request: id, review, approval: { statement, signatures, approvers } };
+      if (Buffer.byteLength(JSON.stringify(evidence)) > ADDITIONAL_MAX)
+        throw refused('The finding and its request are too long for one entry of the log. Shorten the note.');
+      call.record.additionalEventData = evidence;
+      await copyEventTo(action.value.accounts, call, parts.rows);
+      await call.commit(
+        joinChanges(actionTable.update(action, { ...action.value, review }), rulesTable.expect(rules)),
+      );
+      return { Reviewer: review.name };
+    },
+  });

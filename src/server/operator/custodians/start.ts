@@ -1,0 +1,105 @@
+/** Keeps settings, init files and an edited database from being ways around the custodians. */
+
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import { rulesTable } from '../../platform/service/custodians/rules.ts';
+import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
+import type { Domain } from '../../seal/domain-keys/domain.ts';
+import { DEFAULT_GRACE_DAYS } from '../../settings/objects.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import { settingRows } from '../../settings/table.ts';
+import { loadRules } from './gate.ts';
+import { recordHeldSettings } from './held-settings.ts';
+import type { CustodianParts } from './parts.ts';
+
+const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
+/** This setting names a file, so its content is approved. */
+const ROOTS = 'attestation-roots';
+
+/**
+ * Replaces the settings that need approval with their approved values. It does not refuse to start, because only a
+ * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back. `roots`
+ * are the given attestation roots in PEM.
+ */
+export async function openCustodians(
+  { live, log }: StartContext,
+  rows: FrontRows,
+  domain: Domain,
+  events: EventParts,
+  roots: string | undefined,
+) {
+  const rootsHash = roots === undefined ? null : `sha256:${hash('sha256', roots, 'hex')}`;
+  const adoptions = new TaskQueue();
+  let approved: JsonObject | undefined;
+
+  const parts: CustodianParts = {
+    rows,
+    isDev: domain.inForce.isDev,
+    sealedRules: () => domain.inForce.rulesSerial,
+    givenSettings: () =>
+      Object.fromEntries(
+        guarded.map(({ key, name }) => [key, key === ROOTS ? rootsHash : live.given[name]]),
+      ) as JsonObject,
+    async adoptRules() {
+      const serial = await applyApproved();
+      if (serial !== undefined) await retryConflicts(() => domain.sealRules(serial));
+    },
+  };
+
+  /** Resolves with the serial number of the rules, if there are any. */
+  const applyApproved = (): Promise<number | undefined> =>
+    adoptions.run(async () => {
+      const stored = await loadRules(parts);
+      if (stored === undefined) return undefined;
+      const { settings: signed = {}, serial } = stored.value;
+      // Rules from before these settings existed have approved no device, no host or address, and the default grace period.
+      const settings: JsonObject = {
+        devices: [],
+        'volume-host': null,
+        'objects-grace-days': DEFAULT_GRACE_DAYS,
+        'public-url': null,
+        ...signed,
+      };
+      approved = settings;
+      const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
+      live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));
+      return serial;
+    });
+  rows.watch(rulesTable, applyApproved);
+
+  /** Returns the names of the given settings that are not applied. */
+  function heldBack(): readonly string[] {
+    if (approved === undefined) return [];
+    const given = parts.givenSettings();
+    const changed = Object.entries(approved).filter(([key, value]) => !isDeepStrictEqual(value, given[key]));
+    return [...changed.map(([key]) => key), ...(live.given.init === null ? [] : ['init'])];
+  }
+
+  async function recordHeldBack(): Promise<void> {
+    if (approved === undefined) return;
+    const settings = heldBack();
+    await recordHeldSettings(
+      rows,
+      settings.some((key) => key !== 'init') ? parts.givenSettings() : undefined,
+    );
+    if (settings.length === 0) return;
+    log.warn('settings are not applied, because the custodians have not approved them', { settings });
+    await events.journal.append(
+      encodeServerEvent(events, 'SettingsRefused', { settings, reason: 'not approved' }),
+    );
+  }
+
+  await parts.adoptRules();
+  // The approved certificates are not stored. Unless they are the default ones, no root is trusted in their place.
+  const fallback = approved?.[ROOTS] === null ? undefined : null;
+  return {
+    ...parts,
+    heldBack,
+    recordHeldBack,
+    attestationRoots: heldBack().includes(ROOTS) ? fallback : roots,
+  };
+}

@@ -1,0 +1,45 @@
+/** Describes rules and settings for the people who approve them. */
+
+import { sshFingerprint } from '../../../base/crypto/ssh-signature.ts';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import {
+  type CoveredAction,
+  coveredActions,
+  quorumInWords,
+  type Rules,
+} from '../../platform/service/custodians/rules.ts';
+
+export const rulesInWords = ({
+  people,
+  actions,
+  maxNoticeDelayDays,
+  witnesses = [],
+  cosignatures,
+}: Rules): readonly string[] => [
+  ...people.map(
+    ({ name, roles, sshKey }) => `${name} is ${roles.join(' and ')}, with the key ${sshFingerprint(sshKey)}.`,
+  ),
+  ...Object.entries(coveredActions).map(([action, what]) => {
+    const quorum = actions[action as CoveredAction];
+    return quorum
+      ? `With the approval of ${quorumInWords(quorum)}, a requester may ${what}.`
+      : `It is forbidden to ${what}.`;
+  }),
+  maxNoticeDelayDays === 0
+    ? 'Tenants get notice of a legal order at once.'
+    : `Notice of a legal order may be delayed by up to ${maxNoticeDelayDays} days.`,
+  ...witnesses.map(({ key, url }) => `The log has the witness ${key}, at ${url}.`),
+  ...(cosignatures === undefined ? [] : [`An approved action waits for ${cosignatures} of the witnesses.`]),
+];
+
+export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>
+  Object.keys(settings)
+    .sort()
+    .map((key) => `The setting ${key} is ${canonicalJson(settings[key])}.`);
+
+/** Returns the sentences that a change removes and adds. */
+export const changesInWords = (before: readonly string[], after: readonly string[]): readonly string[] => [
+  ...before.filter((line) => !after.includes(line)).map((line) => `No longer: ${line}`),
+  ...after.filter((line) => !before.includes(line)).map((line) => `From now on: ${line}`),
+];

@@ -1,0 +1,178 @@
+/** Supplies the custody report with facts about this server's machine and backups. */
+
+import { existsSync } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { replacedPath } from '../../../base/files/data-files.ts';
+import { listIfExists } from '../../../base/files/missing-files.ts';
+import { isLoopback } from '../../../base/net/loopback.ts';
+import { processUser } from '../../../base/processes/process-user.ts';
+import { quoteForShell } from '../../../base/text/printable.ts';
+import { REPLACED_DATA } from '../../../custody/names.ts';
+import { hasKeyInClearIn, openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
+import { type BackupRecord, listBackups } from '../../backup/record.ts';
+import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
+import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
+import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/seal-steps.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { clusterTable, hsmBackupTable } from '../../services/cloudhsm/index.ts';
+import type { ServerFacts } from '../parts.ts';
+
+/** Describes the server's machine, including where the seal and the credentials file are now. */
+export async function machineOf(
+  { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
+  listenHost: string,
+  recoveryFolder: string | null = null,
+): Promise<Machine> {
+  const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
+  const files = names.filter((name) => name.startsWith('credentials'));
+  const accessKeys = await Promise.all(files.map((name) => accessKeysIn(join(data, name))));
+  const left = recoveryFolder === null ? [] : await namesInRecoveryFolder(recoveryFolder);
+  const isLeft = (start: string) => left.some((name) => name.startsWith(start));
+  return {
+    host: hostname(),
+    user: processUser(),
+    endpoint: endpoint(),
+    listensBeyondHost: !isLoopback(listenHost),
+    seal: await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
+    accessKeysInFolder: accessKeys.flat(),
+    ...(isLeft('credentials') && { hasRecoveryKey: true }),
+  };
+}
+
+/** Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put there. */
+const namesInRecoveryFolder = (folder: string): Promise<readonly string[]> =>
+  listIfExists(folder).catch(() => ['seal', 'credentials']);
+
+/** This stands for the path of that copy, which the server may be unable to reach. */
+const RECOVERY_COPY = '';
+
+/** The copy's age is unknown, so it counts as having every slot that the seal has had. */
+function withRecoveryCopy(state: SealState): SealState {
+  const { Slots, RemovedSlots, Generation, Copies = [] } = state;
+  const all = [...Slots.map((slot) => ({ ...slot, Generation })), ...RemovedSlots];
+  return { ...state, Copies: [...Copies, { Path: RECOVERY_COPY, Slots: all }] };
+}
+
+/** Only a quorum cannot open unattended. A program or a device is stolen with the machine, as a file is. */
+const opensUnattended = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
+
+async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
+  const { Path: path, Slots, RemovedSlots, Rotated } = state;
+  const found = await Promise.all(
+    [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
+  );
+  const needsQuorum = !openingSlots(state).some(opensUnattended);
+  const steps = earlierSealSteps(state, data);
+  const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
+  return {
+    path,
+    isThere: found.includes(true) && !needsQuorum,
+    inDataFolder: hasKeyInClearIn(data, state),
+    slots: Slots.filter(({ Proved }) => Proved).map(({ Id }) => Id),
+    ...(steps.length > 0 && { earlierSealSteps: steps }),
+    ...(needsQuorum && { needsQuorum }),
+    ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
+    ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
+  };
+}
+
+/** Returns the steps that remove whatever opens unattended besides the present slots. They show a tenant no path. */
+function earlierSealSteps(state: SealState, data: string): readonly string[] {
+  const removal = (path: string) => {
+    if (path === RECOVERY_COPY) return TAKE_RECOVERY_FOLDER;
+    if (path === state.Next?.Path) return 'Install the next seal, as lockholm seal show describes.';
+    const folder = dirname(path) === data ? 'DATA_FOLDER' : 'SEAL_FOLDER';
+    return moveOffMachine(`${folder}/${quoteForShell(basename(path))}`);
+  };
+  const removed = state.RemovedSlots.filter(({ Generation }) => Generation === state.Generation);
+  return [
+    ...otherSeals(state).flatMap(({ Path, Slots }) => (Slots.some(opensUnattended) ? removal(Path) : [])),
+    ...(removed.some(opensUnattended) ? [ROTATE_SEAL] : []),
+  ];
+}
+
+const canOpen = (path: string): Promise<boolean> =>
+  stat(path).then(
+    () => true,
+    () => false,
+  );
+
+/** Returns the access key ids of all profiles in a credentials file. */
+async function accessKeysIn(path: string): Promise<readonly string[]> {
+  const text = await readFile(path, 'utf8').catch(() => '');
+  return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
+}
+
+/**
+ * Returns the records of the backups, and one for the data that `lockholm recover` has replaced, while that exists. Its
+ * history may differ from the server's, so it counts as having everything from before the restore.
+ */
+async function listCopies(rows: Rows, data: string): Promise<readonly BackupRecord[]> {
+  const backups = (await listBackups(rows)).map(({ value }) => value);
+  const path = replacedPath(data);
+  if (!existsSync(path)) return backups;
+  const completed = (await rows.get(restoreTable, RESTORE_ROW))?.value.started;
+  const created = (await listAccounts(rows)).reduce(
+    (first, each) => Math.min(first, each.created),
+    completed ?? 0,
+  );
+  const hsmImages: Record<string, boolean> = {};
+  // The records also name clusters that have no row any more, and show whether the seal has ever opened one.
+  for (const [id, sealOpens] of backups.flatMap(({ holds }) => Object.entries(holds?.hsmImages ?? {})))
+    hsmImages[id] ||= sealOpens;
+  for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
+    if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'unattended';
+  // Pruning removes the earlier ids from the records, but not their keys from this folder.
+  const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));
+  const domainKeys = Array.from({ length: highest }, (_, i) => i + 1);
+  const times = { created, ...(completed !== undefined && { completed }) };
+  return [
+    ...backups,
+    { id: REPLACED_DATA, path, status: 'Complete', ...times, holds: { domainKeys, hsmImages } },
+  ];
+}
+
+/** Returns every backup that holds or held anything, including deleted ones, with its current location. */
+export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
+  const all = await listCopies(rows, data);
+  return Promise.all(all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value)])));
+}
+
+/** Returns the ids of the HSM backups that are contained in an existing server backup. */
+export async function copiedHsmBackups(rows: Rows, data: string): Promise<ReadonlySet<string>> {
+  const existing = (await listCopies(rows, data)).filter(
+    ({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined),
+  );
+  const copied = new Set<string>();
+  for await (const {
+    value: { id, created, deletion = Infinity, elsewhere },
+  } of scanAll(rows, hsmBackupTable, '')) {
+    const overlaps = (backup: BackupRecord) =>
+      elsewhere === undefined && created <= (backup.completed ?? Infinity) && deletion >= backup.created;
+    if (existing.some(overlaps)) copied.add(id);
+  }
+  return copied;
+}
+
+async function toKnownBackup(record: BackupRecord): Promise<KnownBackup> {
+  const { id, path, created, completed, holds, deleted } = record;
+  // A repository may be on a mount that hangs, so it counts as there without a look.
+  const isThere = (record.kind === 'repository' && deleted === undefined) || (await canOpen(path));
+  return {
+    id,
+    path,
+    created,
+    completed,
+    domainKeys: holds?.domainKeys ?? [],
+    ...(record.kind && { kind: record.kind }),
+    ...(record.days !== undefined && { days: record.days }),
+    ...(holds?.remoteImages && { remoteImages: Object.values(holds.remoteImages) }),
+    ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
+    deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
+    where: record.provider !== undefined ? 'bucket' : isThere ? 'machine' : 'moved',
+  };
+}

@@ -1,0 +1,16 @@
+import { accessDenied } from '../../../base/errors.ts';
+import { normalizeSubject } from '../../custody/subject-name.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { getBucket, isBucketName } from '../../services/s3/index.ts';
+
+/** Rejects if the subject names an object, on a server with custodians. Any answer would confirm a guessed name. */
+export async function refuseObjectSubject(rows: Rows, subject: unknown): Promise<void> {
+  if (typeof subject !== 'string' || subject.startsWith('alias/')) return;
+  const [bucket = '', ...key] = normalizeSubject(subject).replace('s3://', '').split('/');
+  if (key.length === 0 || !isBucketName(bucket) || !(await getBucket(rows, bucket))) return;
+  if ((await getRules(rows)) !== undefined)
+    throw accessDenied(
+      `With custodians, only a tenant can ask about an object. Name the bucket: s3://${bucket}`,
+    );
+}

@@ -1,0 +1,111 @@
+/** The secret in each file that a setting names. */
+
+import type { FileSecret } from '../../custody/collect/sources.ts';
+import type { Settings } from '../../settings/values.ts';
+import { readInit } from '../init/file.ts';
+import { itemsOf, sections } from '../init/schema.ts';
+
+/** The settings that could name a file: those with free text, or with a list of records. */
+type OpenSetting = {
+  [Name in keyof Settings]-?: string extends Settings[Name]
+    ? Name
+    : NonNullable<Settings[Name]> extends readonly (infer Item)[]
+      ? string extends Item
+        ? Name
+        : Item extends string
+          ? never
+          : Name
+      : never;
+}[keyof Settings];
+
+/** `collected` means that other collectors cover the file: see server/custody/inventory.ts. */
+type Entry = FileSecret | 'no file' | 'public' | 'collected' | { readonly harmless: string };
+
+const tlsKey = {
+  harmless: 'It opens nothing stored or recorded. To impersonate the server, a client must call the thief.',
+};
+const hsmHostKey = {
+  harmless:
+    'It lets its holder reach the HSMs, as every thief is assumed to. Logins and backups need other secrets.',
+};
+
+/** A new setting of such a type does not compile until it has an entry here. */
+const settingFiles = {
+  data: 'collected',
+  backup: 'collected',
+  loneSnapshots: 'collected',
+  recoveryFolder: 'collected',
+  seal: 'collected',
+  sealCommand: 'collected',
+  sealPkcs11: 'collected',
+  backupCredentials: 'bucket-credentials',
+  objectsCredentials: 'bucket-credentials',
+  storePasswordFile: 'database-password',
+  volumeHostKey: 'volume-host-key',
+  init: 'init-material',
+  tlsKey,
+  xksTlsKey: tlsKey,
+  hsmHostKey,
+  hsmHosts: hsmHostKey,
+  devices: { harmless: 'It names modules and tokens, but has no PIN.' },
+  attestationRoots: 'public',
+  backupCa: 'public',
+  objectsCa: 'public',
+  tlsCert: 'public',
+  xksClientCa: 'public',
+  xksTlsCert: 'public',
+  backupEndpoint: 'no file',
+  backupRegion: 'no file',
+  consoleOidcClient: 'no file',
+  consoleOidcIssuer: 'no file',
+  consoleOidcRole: 'no file',
+  consoleUrl: 'no file',
+  facts: 'no file',
+  hsmAllowList: 'no file',
+  hsmNetwork: 'no file',
+  objects: 'no file',
+  objectsEndpoint: 'no file',
+  objectsRegion: 'no file',
+  publicUrl: 'no file',
+  s3Domain: 'no file',
+  // The files that this URL names, and a password in it, count as `database-password`.
+  store: 'no file',
+  trustedProxies: 'no file',
+  webIdentityIssuers: 'no file',
+  witnesses: 'no file',
+  xksAllowList: 'no file',
+  xksClientName: 'no file',
+  xksUrl: 'no file',
+} as const satisfies Readonly<Record<OpenSetting, Entry>>;
+
+type SecretSetting = {
+  [Name in OpenSetting]: (typeof settingFiles)[Name] extends FileSecret ? Name : never;
+}[OpenSetting];
+
+/** Whether the server uses a secret. If it does and the setting is empty, the secret is in a variable or a URL. */
+const isUsed: Readonly<Record<SecretSetting, (settings: Settings) => boolean>> = {
+  backupCredentials: ({ backup }) => backup?.startsWith('s3://') === true,
+  objectsCredentials: ({ objects }) => objects !== null,
+  storePasswordFile: ({ store }) => store !== null,
+  volumeHostKey: ({ volumeHost }) => volumeHost !== null,
+  init: ({ init }) => init !== null && hasSecrets(init),
+};
+
+function hasSecrets(init: string): boolean {
+  try {
+    return readInit(init).some(({ document }) =>
+      sections.some((section) =>
+        itemsOf(document, section).some((item) => section.secrets.some((name) => name in item)),
+      ),
+    );
+  } catch {
+    // A file that has become invalid or unreadable may have anything.
+    return true;
+  }
+}
+
+/** Returns the secrets that the settings use. */
+export const settingSecrets = (settings: Settings): readonly FileSecret[] =>
+  (Object.keys(isUsed) as SecretSetting[]).flatMap((name) =>
+    isUsed[name](settings) ? settingFiles[name] : [],
+  );

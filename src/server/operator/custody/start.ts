@@ -1,0 +1,133 @@
+/** Connects the custody report with the services of this front. */
+
+import { modes } from '../../../keys/hsm/protocol/values.ts';
+import { replacedWarnings } from '../../backup/recover/replace-data.ts';
+import type { SharedApi } from '../../custody/api.ts';
+import { declarationsIn } from '../../custody/declarations.ts';
+import { withNodes } from '../../custody/node-hosts.ts';
+import { CustodyThread } from '../../custody/thread/client.ts';
+import type { FrontSources } from '../../custody/thread/messages.ts';
+import { gapWarnings } from '../../log/history/gaps.ts';
+import { newLogWarnings } from '../../log/identity.ts';
+import { rowWarnings } from '../../log/operations/refused-rows.ts';
+import type { ServerTree } from '../../log/tree/tree.ts';
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
+import type { ServiceHost } from '../../platform/service/host.ts';
+import type { Domain } from '../../seal/domain-keys/domain.ts';
+import { cloudHsmService, ReportReadings } from '../../services/cloudhsm/index.ts';
+import { volumeMachines } from '../../services/ec2/index.ts';
+import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
+import { lockholmService } from '../../services/lockholm/index.ts';
+import { s3Service } from '../../services/s3/index.ts';
+import { widestHost } from '../../settings/console.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import type { ServerFacts } from '../parts.ts';
+import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
+import { settingSecrets } from './setting-files.ts';
+
+interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
+  readonly rows: Rows;
+  readonly domain: Domain;
+  readonly audit: Audit;
+  readonly freshRows: FreshRows;
+  readonly tree: ServerTree;
+  readonly host: ServiceHost;
+  readonly isNode: boolean;
+}
+
+export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
+
+/** Connects the report with the service `lockholm`, and returns it for the operator. */
+export async function startCustody(front: CustodyStart, server: ServerFacts) {
+  const thread = new CustodyThread(await sourcesOf(front, server));
+  const { questions } = await front.host.use(lockholmService);
+  questions.connect((account, name, input) => thread.answer(account, name, input as never) as never);
+  const api: SharedApi = {
+    AskCustody: (input) => thread.answer(undefined, 'AskCustody', input),
+    CompareEncryption: (input) => thread.answer(undefined, 'CompareEncryption', input),
+    ExplainCustody: (input) => thread.answer(undefined, 'ExplainCustody', input),
+    ReportCustody: (input) => thread.answer(undefined, 'ReportCustody', input),
+  };
+  return {
+    api,
+    whoCan: (action: string, subject: string) => thread.answer(undefined, 'WhoCan', { action, subject }),
+  };
+}
+
+async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<FrontSources> {
+  const { settings, clock, rows, domain, audit, host, isNode } = front;
+  const { data } = settings;
+  const cloudHsm = await host.use(cloudHsmService);
+  const { s3 } = await host.use(s3Service);
+  const readings = new ReportReadings(cloudHsm);
+  const now = () => clock.now();
+  const machine = async () => ({
+    volumeMachines: await volumeMachines(rows),
+    ...(await withNodes(
+      await machineOf(server, widestHost(settings), settings.recoveryFolder),
+      rows,
+      domain.inForce.sealGeneration,
+      isNode,
+    )),
+  });
+  const clusters: FrontSources['clusters'] = {
+    rows,
+    now,
+    machine,
+    copied: () => copiedHsmBackups(rows, data),
+    serverBackups: () => knownBackups(rows, data),
+    otherMachine: settings.hsmHost?.host,
+    moreMachines: settings.hsmHosts.map(({ address }) => address.host),
+    isOtherHere: (id) =>
+      cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
+    stateOf: (id) => cloudHsm.host.state(id),
+    isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
+    recordExports: (cluster) => readings.read(cluster),
+  };
+  const all: FrontSources['all'] = {
+    rows,
+    now,
+    machine: async () => ({ ...(await machine()), settingSecrets: settingSecrets(settings) }),
+    isNode,
+    get declared() {
+      return server.facts();
+    },
+    declarations: () => declarationsIn(rows),
+    declarationsEntries: audit.declarations,
+    backups: () => knownBackups(rows, data),
+    domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
+    sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
+    isDevFolder: () => domain.inForce.isDev,
+    warnings: async () => [
+      ...(await rowWarnings(front.freshRows, rows)),
+      ...(await newLogWarnings(rows)),
+      ...(await gapWarnings(rows)),
+      ...replacedWarnings(data),
+    ],
+    erasurePending: () => erasurePending(rows, clock.now()),
+    // The caches of other nodes are not known.
+    isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
+    keyOutputs: audit.keyOutputs,
+    deliveries: audit.deliveries,
+    permissionsChangedAt: audit.permissionsChangedAt,
+    checksNoSignatures: () => settings.dev,
+    journal: audit.journal,
+    tree: front.tree,
+  };
+  return { all, clusters };
+}
+
+/**
+ * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while
+ * the clock is in doubt, or may have failed after their deletion.
+ */
+async function erasurePending(rows: Rows, now: number): Promise<boolean> {
+  const pending = await Promise.all([
+    hasOverdueJob(rows, ERASE, Number.POSITIVE_INFINITY),
+    ...[DESTROY, EXPIRE].map((kind) => hasOverdueJob(rows, kind, now)),
+  ]);
+  return pending.includes(true);
+}

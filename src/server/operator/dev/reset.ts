@@ -1,0 +1,64 @@
+/**
+ * `POST /_lockholm/reset` of a server with `--dev`: deletes everything that clients created, so that each test starts
+ * from the same state. HSM clusters are kept, because their processes keep running.
+ */
+
+import { structure } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import type { Table } from '../../platform/database/table.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { RunningService } from '../../platform/service/host.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { InitError } from '../init/error.ts';
+import { serverTables } from '../subsystems.ts';
+
+export interface ResetParts {
+  readonly rows: Rows;
+  readonly running: readonly RunningService[];
+  /** Applies the init file again. */
+  readonly initialise: () => Promise<void>;
+}
+
+const PAGE = 500;
+
+/** Empties the tables as their `onReset` says, then reapplies the init file. */
+export const reset = ({ rows, running, initialise }: ResetParts) =>
+  operatorOperation({
+    name: 'Reset',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    audit: [],
+    async run() {
+      for (const table of serverTables) await clearTable(table, rows);
+      for (const { definition, started } of running)
+        for (const table of definition.tables) {
+          const deleted = await clearTable(table, rows);
+          if (table.files !== 'none' && definition.content !== 'none')
+            definition.content.free(table, deleted, started);
+        }
+      await initialise().catch((error) => {
+        throw error instanceof InitError ? validationError(error.message) : error;
+      });
+      return {};
+    },
+  });
+
+async function clearTable(table: Table<object>, rows: Rows): Promise<readonly Stored<object>[]> {
+  const { onReset } = table;
+  if (onReset === 'keep') return [];
+  const deleted: Stored<object>[] = [];
+  let after: string | undefined;
+  do {
+    after = await retryConflicts(async () => {
+      const page = await rows.scan(table, '', { limit: PAGE, ...(after !== undefined && { after }) });
+      const rowsToDelete = page.filter((row) => onReset === 'clear' || !onReset.keeps(row));
+      if (rowsToDelete.length > 0) await rows.commit(joinChanges(rowsToDelete.map(table.delete)));
+      deleted.push(...rowsToDelete);
+      return page[PAGE - 1]?.id;
+    });
+  } while (after !== undefined);
+  return deleted;
+}

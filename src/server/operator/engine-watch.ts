@@ -1,0 +1,51 @@
+/** Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines. */
+import type { Lane } from '../../keys/engine/protocol/ipc.ts';
+
+export interface EngineState {
+  readonly lane: Lane;
+  /** The engine session of the most recent socket pair. */
+  readonly session: string;
+  /** Restarts of the engine since the start of the server. */
+  readonly restarts: number;
+}
+
+/** Supplies the state of each engine to the status and the health check. */
+export class EngineWatch {
+  readonly #states = new Map<Lane, EngineState>();
+  readonly #restarts = new Map<Lane, number>();
+  readonly #down = new Set<Lane>();
+  readonly #silent = new Set<Lane>();
+
+  /** Records an engine's restart count. Call it for each new socket pair, before opening it. */
+  started(lane: Lane, restarts: number): void {
+    this.#restarts.set(lane, restarts);
+  }
+
+  /** Marks an engine as available. Call it with the hello reply of each new socket pair. */
+  opened(lane: Lane, { session }: { readonly session: string }): void {
+    this.#down.delete(lane);
+    this.#silent.delete(lane);
+    this.#states.set(lane, { lane, session, restarts: this.#restarts.get(lane) ?? 0 });
+  }
+
+  /** Sets whether the engine runs but does not answer. */
+  silent(lane: Lane, isSilent: boolean): void {
+    if (isSilent) this.#silent.add(lane);
+    else this.#silent.delete(lane);
+  }
+
+  /** Marks an engine as down. Call it when its socket pair closes. */
+  lost(lane: Lane): void {
+    this.#down.add(lane);
+  }
+
+  /** Why calls may be delayed, for the health check. Undefined if all engines respond. */
+  get unready(): string | undefined {
+    if (this.#down.size > 0) return 'an engine is being started again';
+    return this.#silent.size > 0 ? 'an engine does not answer' : undefined;
+  }
+
+  states(): readonly EngineState[] {
+    return [...this.#states.values()].sort((a, b) => a.lane.localeCompare(b.lane));
+  }
+}

@@ -1,0 +1,64 @@
+/** Applies the init file of the settings, before clients can connect. */
+
+import type { Region } from '../../../base/ids.ts';
+import type { Suspension } from '../../backup/restore/suspension.ts';
+import type { Pipeline } from '../../platform/api/pipeline.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import { withRowLock } from '../../platform/database/row-lock.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import type { ServiceHost } from '../../platform/service/host.ts';
+import { noHistory, storedHistory } from '../../platform/service/init/history.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import type { EnsureAccount } from '../accounts/ensure-account.ts';
+import type { GateParts } from '../custodians/gate.ts';
+import { loadRules } from '../custodians/gate.ts';
+
+interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
+  readonly ensureAccount: EnsureAccount;
+  readonly rows: FrontRows;
+  readonly pipeline: Pipeline;
+  readonly host: ServiceHost;
+  readonly region: Region;
+  readonly custodians: GateParts;
+  readonly suspension: Pick<Suspension, 'accounts'>;
+  readonly postgres: PostgresStore | undefined;
+  readonly node: string;
+}
+
+/** Creates the resources in the init file, if there is one, through the request pipeline. Rejects with InitError. */
+export async function applyInitFile(front: InitStart): Promise<void> {
+  const {
+    settings: { init },
+    postgres,
+    rows,
+    node,
+  } = front;
+  if (init === null) return;
+  // Custodians may be established while a node waits, so it looks for them once it has the lock.
+  const apply = () => applyIfAllowed(init, front);
+  await (postgres === undefined ? apply() : withRowLock(rows, 'init-lock', node, apply));
+}
+
+async function applyIfAllowed(file: string, front: InitStart): Promise<void> {
+  const {
+    settings: { dev },
+    log,
+    clock,
+    rows,
+    ensureAccount,
+    pipeline,
+    host,
+    region,
+  } = front;
+  // An init file acts as the root of any account, so it could open a tenant's data to another.
+  if ((await loadRules(front.custodians)) !== undefined) return;
+  if (front.suspension.accounts.length > 0)
+    return log.warn('the init file is not applied while accounts are suspended');
+  // These modules are slow to load, and most servers have no init file.
+  const [{ applyInit }, { readInit }] = await Promise.all([import('./apply.ts'), import('./file.ts')]);
+  const began = clock.now();
+  const history = dev ? noHistory : storedHistory(rows);
+  const warn = (problem: string) => log.warn('skipped an item of the init file', { problem });
+  await applyInit(readInit(file), { ensureAccount, pipeline, host, region, dev, history, warn });
+  log.info('applied the init file', { file, milliseconds: clock.now() - began });
+}

@@ -1,0 +1,250 @@
+import {
+  count,
+  flag,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../base/aws/operator-shapes.ts';
+import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
+import { hasKeyInClearIn, sealShape } from '../../../keys/seal/state.ts';
+import { backupStatusShape } from '../../backup/status.ts';
+import type { Declared } from '../../custody/declarations.ts';
+import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import type { JobStatus } from '../../platform/database/nodes.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
+import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
+
+export type Status = ValueOf<typeof output>;
+
+const domain = structure({
+  Epoch: count,
+  CurrentKey: count,
+  Keys: listOf(structure({ Id: count, Created: text })),
+});
+const fact = structure({
+  Fact: text,
+  About: { type: 'map', key: text, value: text },
+  DeclaredBy: text,
+  DeclaredAt: text,
+});
+const node = structure({
+  Name: text,
+  Release: text,
+  Host: text,
+  Started: text,
+  LastSeen: text,
+  /** `leader`, `running`, `wrong clock`, or `silent` if its heartbeats have stopped. */
+  State: text,
+  /** Whether it gave this answer. */
+  IsThis: flag,
+});
+const output = structure(
+  {
+    Version: text,
+    NodeVersion: text,
+    ProcessId: count,
+    Started: text,
+    UptimeSeconds: count,
+    Endpoint: text,
+    AdminEndpoint: text,
+    /** Absent for a server on SQLite. */
+    Nodes: listOf(node),
+    /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent if it is not known. */
+    Database: structure({ Url: text, Space: structure({ Bytes: count, FreeBytes: count }) }, ['Space']),
+    /** Everything that needs the operator, the most urgent first. */
+    Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),
+    /** The server's trust material that is in use. `Source` names the setting and its files. */
+    Certificates: listOf(structure({ Use: text, Source: text, Expires: text })),
+    /** The default Region in generated client profiles. */
+    ClientRegion: text,
+    DataFolder: text,
+    /** `s3://BUCKET/PREFIX at ENDPOINT`, if the content of objects is not in the data folder. */
+    ObjectBucket: text,
+    /** Present while a disk is full, or too full for uploads. */
+    DiskProblem: text,
+    /** `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear. */
+    Seal: structure({ Kind: text, Path: text, BesideData: flag }),
+    SealState: sealShape,
+    Sealed: flag,
+    Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
+    /** Absent while the slow engine cannot answer. */
+    Domain: domain,
+    Journal: structure(
+      {
+        Entries: count,
+        LastEntry: text,
+        /** How many entries are missing from the journal's end, if it was truncated before the start. */
+        MissingEntries: count,
+        /** Present if calls were throttled in the last minute to save disk space. */
+        Throttled: text,
+      },
+      ['LastEntry', 'MissingEntries', 'Throttled'],
+    ),
+    /** Absent before the first one, and while the stored tree is refused. */
+    Checkpoint: checkpointShape,
+    Accounts: count,
+    Backup: backupStatusShape,
+    Jobs: structure(
+      {
+        Running: count,
+        /** `held` if destructive jobs are due but suspended, because the clock is not trusted. */
+        Clock: text,
+        /** Kinds of jobs that wait. */
+        Held: listOf(text),
+        /** Kinds of jobs whose last run failed. */
+        Failing: listOf(text),
+        Message: text,
+        /** How much later older object locks end, because of time that no operator has confirmed. */
+        LockDelayHours: count,
+      },
+      ['Failing', 'Message', 'LockDelayHours'],
+    ),
+    Facts: listOf(fact),
+    /** `lockholm doctor` checks these values, which are in force. `Dev` is set if the data was created with `--dev`. */
+    Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
+    ...hsmStatusMembers,
+  },
+  ['Access', 'AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
+);
+
+/** Returns the state of the server and its parts, for `lockholm status`. */
+export const getStatus = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'GetStatus',
+    input: structure({}),
+    output,
+    readOnly: true,
+    audit: [],
+    async run() {
+      const { server, clock, journal } = parts;
+      const [accounts, state, hsms, problems, seal] = await Promise.all([
+        listAccounts(parts.rows),
+        describeDomain(parts.engine),
+        parts.hsms(),
+        server.problems(),
+        server.seal({ call: 'describe' }),
+        // If this fails, the size is older, and the problems have the reason.
+        journal.catchUp().catch(() => undefined),
+      ]);
+      const { checkpoint, doubt } = await parts.tree.status();
+      const diskProblem = server.diskProblem();
+      const throttling = server.throttling();
+      return {
+        Version: server.version,
+        NodeVersion: process.version,
+        ProcessId: server.processId,
+        Started: isoTime(server.started),
+        UptimeSeconds: Math.max(0, Math.floor((clock.now() - server.started) / 1000)),
+        Endpoint: server.endpoint(),
+        ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
+        ...(server.node && { Nodes: await describeNodes(server.node) }),
+        ...(server.database && { Database: describeDatabase(server.database) }),
+        Problems: problems.map(({ kind, level, summary, detail, advice }) => ({
+          Kind: kind,
+          Level: level,
+          Summary: summary,
+          Detail: detail,
+          Advice: advice,
+        })),
+        Certificates: server
+          .certificates()
+          .flatMap(({ use, name, validity }) =>
+            validity ? { Use: use, Source: name, Expires: isoTime(validity.expires) } : [],
+          ),
+        ClientRegion: server.region,
+        DataFolder: server.data,
+        ...(server.objectBucket !== undefined && { ObjectBucket: server.objectBucket }),
+        ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
+        Seal: {
+          Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '),
+          Path: seal.Path,
+          BesideData: hasKeyInClearIn(server.data, seal),
+        },
+        SealState: seal,
+        ...state,
+        Engines: parts.engines().map(({ lane, session, restarts }) => ({
+          Lane: lane,
+          Session: session,
+          Restarts: restarts,
+        })),
+        Journal: {
+          Entries: journal.size,
+          ...(throttling === undefined ? {} : { Throttled: throttling }),
+          ...(journal.size === 0 ? {} : { LastEntry: isoTime(journal.lastTime) }),
+          ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
+        },
+        ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
+        Accounts: accounts.length,
+        Backup: await parts.backup(),
+        // A row that cannot be read must not hide the rest of the status.
+        Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
+        Facts: server.facts().map(declared),
+        ...(server.access && { Access: describeAccess(server.access()) }),
+        ...hsms,
+      };
+    },
+  });
+
+/** Never rejects for an engine that does not answer, because a status must report that too. */
+async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | 'Domain'>> {
+  try {
+    const { epoch, currentDomainKey, domainKeys } = await engine.call('describeDomain', {});
+    const keys = domainKeys.map(({ id, created }) => ({ Id: id, Created: isoTime(created) }));
+    return { Sealed: false, Domain: { Epoch: epoch, CurrentKey: currentDomainKey, Keys: keys } };
+  } catch (error) {
+    if (!(error instanceof EngineError)) throw error;
+    return { Sealed: error.code === 'sealed' };
+  }
+}
+
+async function describeNodes({ name, election }: NonNullable<ServerFacts['node']>) {
+  const { nodes, leader, time } = await election.readRoster();
+  return nodes.map(({ id, value }) => {
+    const state = value.isClockOff ? 'wrong clock' : id === leader?.id ? 'leader' : 'running';
+    return {
+      Name: id,
+      Release: value.release,
+      Host: value.host,
+      Started: isoTime(value.started),
+      LastSeen: isoTime(value.seen),
+      State: isAlive(value, time) ? state : 'silent',
+      IsThis: id === name,
+    };
+  });
+}
+
+const describeAccess = ({ dev, anonymousRequests, trustedProxies, adminListen }: AccessSettings) => ({
+  Dev: dev,
+  AnonymousRequests: anonymousRequests,
+  TrustedProxies: trustedProxies,
+  AdminHost: adminListen?.host ?? '',
+});
+
+function describeDatabase({ name, space }: NonNullable<ServerFacts['database']>) {
+  const { bytes, total } = space.free;
+  return { Url: name, ...(Number.isFinite(total) && { Space: { Bytes: total, FreeBytes: bytes } }) };
+}
+
+const jobs = (
+  { running, clock, held, failing, message }: JobStatus,
+  lockDelayMs: number,
+): Status['Jobs'] => ({
+  Running: running,
+  Clock: clock,
+  Held: held,
+  ...(failing === undefined ? {} : { Failing: failing }),
+  ...(message === undefined ? {} : { Message: message }),
+  ...(lockDelayMs > 0 && { LockDelayHours: Math.ceil(lockDelayMs / 3_600_000) }),
+});
+
+const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Status['Facts'][number] => ({
+  Fact: name,
+  About: about,
+  DeclaredBy: declaredBy,
+  DeclaredAt: declaredAt,
+});

@@ -1,0 +1,46 @@
+import { listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+
+/** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
+export type ReloadOutcome =
+  | { readonly changed: readonly string[]; readonly needRestart: readonly string[]; readonly file?: string }
+  | { readonly problem: string };
+
+export type ReloadedSettings = ValueOf<typeof output>;
+
+/** `SettingsFile` is empty if the server has none. It then reads a lockholm.yaml that appears in `WorkingFolder`. */
+const output = structure({
+  Changed: listOf(text),
+  NeedRestart: listOf(text),
+  SettingsFile: text,
+  WorkingFolder: text,
+});
+
+/** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
+export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: () => readonly string[]) =>
+  operatorOperation({
+    name: 'ReloadSettings',
+    input: structure({}),
+    output,
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      const outcome = await reload();
+      if ('problem' in outcome) throw new ServiceError('InvalidSettingsException', outcome.problem);
+      const { changed, needRestart } = outcome;
+      call.record.additionalEventData = { changed, needRestart };
+      const held = heldBack().filter((key) => key !== 'init');
+      if (held.length > 0)
+        throw new ServiceError(
+          'ApprovalRequiredException',
+          `The settings were reloaded, except those that need the custodians' approval: ${held.join(', ')}. To ask for it: lockholm custodians settings`,
+        );
+      return {
+        Changed: changed,
+        NeedRestart: needRestart,
+        SettingsFile: outcome.file ?? '',
+        WorkingFolder: process.cwd(),
+      };
+    },
+  });

@@ -1,0 +1,77 @@
+/** The parts of the server that the operator's operations use. */
+
+import type { Clock } from '../../base/clock.ts';
+import type { FreeSpace } from '../../base/files/disk-space.ts';
+import type { Engine } from '../../keys/engine/protocol/messages.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import type { BackupStatus } from '../backup/status.ts';
+import type { Declared } from '../custody/declarations.ts';
+import type { ServerTree } from '../log/tree/tree.ts';
+import type { Ledger } from '../platform/api/ledger.ts';
+import type { Journal } from '../platform/audit/contract.ts';
+import type { Store } from '../platform/database/contract.ts';
+import type { Tables } from '../platform/database/table.ts';
+import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
+import type { Election } from '../platform/jobs/election.ts';
+import type { JobRunner } from '../platform/jobs/job-runner.ts';
+import type { HsmStatus } from '../services/cloudhsm/index.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { GateParts } from './custodians/gate.ts';
+import type { EngineState } from './engine-watch.ts';
+import type { Problem } from './monitoring/monitor.ts';
+import type { TrustEntry } from './tls/trust-list.ts';
+
+export interface OperatorParts extends GateParts {
+  readonly store: Pick<Store, 'usage' | 'cut' | 'count'>;
+  readonly ledger: Pick<Ledger, 'blocks'>;
+  readonly tables: Tables;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;
+  /** How many entries were missing from the end of the journal at startup, according to the store. */
+  readonly missingEntries: number;
+  readonly tree: Pick<ServerTree, 'status' | 'beforeAction' | 'confirmed'>;
+  readonly server: ServerFacts;
+  readonly backup: () => Promise<BackupStatus>;
+  readonly engines: () => readonly EngineState[];
+  readonly hsms: () => Promise<HsmStatus>;
+  readonly jobs: Pick<JobRunner, 'status'>;
+  readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime' | 'unconfirmedMs'>;
+}
+
+export type AccessSettings = Pick<Settings, 'dev' | 'anonymousRequests' | 'trustedProxies' | 'adminListen'>;
+
+export interface ServerFacts {
+  readonly version: string;
+  /** The process to signal in order to stop the server. */
+  readonly processId: number;
+  /** Milliseconds since the epoch. */
+  readonly started: number;
+  /** Returns the URL that clients use. It is available once the server is listening. */
+  readonly endpoint: () => string;
+  /** Returns the URL for other machines, or `given`, and the CA that it needs: tls/remote-endpoint.ts. */
+  readonly remoteEndpoint: (given?: string) => Promise<{ readonly endpoint: string; readonly ca?: string }>;
+  /** The default Region in generated client profiles. */
+  readonly region: string;
+  readonly data: string;
+  readonly seal: CallSeal;
+  /** Returns the currently declared facts. */
+  readonly facts: () => readonly Declared[];
+  /** Returns the values that are in force. */
+  readonly access?: () => AccessSettings;
+  /** The URL of metrics and probes, if they are served. */
+  readonly adminEndpoint: string | undefined;
+  /** The URL and endpoint of the bucket that has the content of objects, if any. */
+  readonly objectBucket?: string;
+  /** Present on one node of several. */
+  readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
+  /** Present on a node. `name` is the URL without its password. */
+  readonly database?: { readonly name: string; readonly space: { readonly free: FreeSpace } } | undefined;
+  /** Returns everything that needs the operator now. */
+  readonly problems: () => Promise<readonly Problem[]>;
+  readonly certificates: () => readonly TrustEntry[];
+  /** Describes a disk that is full, or too full for uploads. */
+  readonly diskProblem: () => string | undefined;
+  /** Describes the calls that are being throttled to save journal space. */
+  readonly throttling: () => string | undefined;
+}

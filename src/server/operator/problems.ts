@@ -1,0 +1,280 @@
+/** The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians. */
+
+import type { DiskSpaceMonitor, FreeSpace } from '../../base/files/disk-space.ts';
+import type { JournalBudget } from '../platform/api/journal-budget.ts';
+import type { Pipeline } from '../platform/api/pipeline.ts';
+import type { CatchUp } from '../platform/database/catch-up.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import type { Election } from '../platform/jobs/election.ts';
+import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
+import { isReviewOverdue, listActions } from '../platform/service/custodians/actions.ts';
+import type { Problems } from '../platform/service/problems.ts';
+import { idsWhere, listed } from '../platform/service/problems.ts';
+import type { SharedSettings } from '../settings/shared.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import type { EngineWatch } from './engine-watch.ts';
+import type { FailedAuthentication } from './monitoring/failed-authentication.ts';
+import type { TrustEntry, TrustList } from './tls/trust-list.ts';
+
+export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
+  readonly isStarting: () => boolean;
+  readonly rows: Rows;
+  readonly pipeline: Pick<Pipeline, 'unready'>;
+  readonly budget: Pick<JournalBudget, 'problem'>;
+  readonly failures: Pick<FailedAuthentication, 'problem'>;
+  readonly watch: Pick<EngineWatch, 'unready'>;
+  readonly jobs: Pick<LeaderJobs, 'status'>;
+  readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
+  /** Returns the space on each disk that the server writes to. */
+  readonly measureDisks: () => readonly (FreeSpace & { readonly id: string })[];
+  readonly erasureProblem: () => string | undefined;
+  readonly trust: Pick<TrustList, 'api' | 'entries'>;
+  readonly custodians: { heldBack(): readonly string[] };
+  readonly backups: { differsFromLeader(): Promise<boolean> };
+  /** This member and the following ones are present on a node. */
+  readonly postgres: PostgresStore | undefined;
+  readonly databaseSpace: { readonly free: FreeSpace } | undefined;
+  readonly catchUp: Pick<CatchUp, 'problem'> | undefined;
+  readonly joined: { readonly election: Election } | undefined;
+  readonly sharedSettings: Pick<SharedSettings, 'differing'> | undefined;
+}
+
+interface ServerState {
+  readonly overdueReviews: number;
+  readonly isReplicationAsynchronous: boolean;
+  readonly hasOtherBackup: boolean;
+}
+
+const HOW_TO_REPLACE =
+  '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart.';
+const LOW_BYTES = 50 * 1024 ** 3;
+
+export const serverProblems = {
+  read: async ({ rows, clock, postgres, backups }) => ({
+    overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
+    isReplicationAsynchronous: (await postgres?.isReplicationAsynchronous()) ?? false,
+    hasOtherBackup: await backups.differsFromLeader(),
+  }),
+  kinds: {
+    Starting: {
+      level: 'unready',
+      minutes: 10,
+      summary: 'The server has not finished starting.',
+      advice:
+        'Its output says what it waits for, such as the database. A large init file can also take this long.',
+      detect: ({ isStarting }) => (isStarting() ? 'the server is starting' : undefined),
+    },
+    DatabaseUnavailable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'PostgreSQL does not answer this node, so every call fails.',
+      advice:
+        'The server’s output has the cause. Check the database, the network and the password. Do not restart the node: ' +
+        'it resumes automatically.',
+      detect: ({ catchUp }) => catchUp?.problem,
+    },
+    ClockOffset: {
+      level: 'unready',
+      minutes: 1,
+      summary:
+        'The clock of this node differs from that of the database, so it refuses calls and does not lead.',
+      advice: 'Find out which of the two is wrong, and synchronise it. The node resumes automatically.',
+      detect: ({ joined }) => joined?.election.clockProblem,
+    },
+    JournalUnwritable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'The audit log cannot be written, so every call fails.',
+      advice:
+        'Find the cause in the server’s output. If the disk is full, free some space; the next successful call ends the problem. ' +
+        'After an I/O error, repair the disk and restart the server.',
+      detect: ({ pipeline }) => pipeline.unready,
+    },
+    DiskFull: {
+      level: 'unready',
+      minutes: 0,
+      summary: 'The disk under the database or the audit log is full.',
+      advice:
+        'Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, ' +
+        'and nothing that it acknowledged is lost.',
+      detect: ({ disks }) => disks.problem,
+    },
+    EngineUnavailable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'An engine does not answer, so keys cannot be used.',
+      advice:
+        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the server’s output, ' +
+        'and check whether the machine has run out of memory.',
+      detect: ({ watch }) => watch.unready,
+    },
+    CertificateUnusable: {
+      level: 'degraded',
+      minutes: 0,
+      summary: 'The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.',
+      advice:
+        'Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.',
+      detect: ({ trust, clock }) => trust.api?.validity?.problem(clock.now()),
+    },
+    CertificateExpired: {
+      level: 'critical',
+      minutes: 0,
+      summary:
+        'A certificate or CA other than that of the API is expired or otherwise invalid, so new connections that need it fail.',
+      advice: `Check the clock. ${HOW_TO_REPLACE}`,
+      detect: ({ trust, clock }) =>
+        describeEach(trust, ({ use, validity }) =>
+          use === 'api' ? undefined : validity?.problem(clock.now()),
+        ),
+    },
+    NoLeader: {
+      level: 'critical',
+      minutes: 1,
+      summary:
+        'No node is known to lead, so rotations, deletions and other background work may have stopped.',
+      advice:
+        '`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the database.',
+      detect: ({ joined }) => joined?.election.leaderProblem,
+    },
+    ReplicationAsynchronous: {
+      level: 'warning',
+      minutes: 30,
+      summary:
+        'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
+      advice:
+        'Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
+      detect: ({ postgres, live }, state) =>
+        state?.isReplicationAsynchronous && live.current.backup === null
+          ? postgres?.database.name
+          : undefined,
+    },
+    NodeLost: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.',
+      advice:
+        '`lockholm status` names its host and data folder. Start it again, or another in its place. ' +
+        'The problem also ends after a day.',
+      detect: ({ joined }) =>
+        listed(joined?.election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':'))),
+    },
+    DiskLow: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'A disk has less than 10% and less than 50 GiB free.',
+      advice:
+        'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
+        'The audit log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
+      detect: ({ measureDisks }) =>
+        idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+    },
+    StoreSizeUnknown: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The room in PostgreSQL is not known, so one account can fill it without a warning.',
+      advice:
+        "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log. " +
+        'Nodes measure the disk themselves only if their role has `pg_execute_server_program`.',
+      detect: ({ databaseSpace, postgres }) =>
+        databaseSpace?.free.total === Infinity ? postgres?.database.name : undefined,
+    },
+    CertificateRejected: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The files of a certificate or CA cannot be used, so the previous version stays in use.',
+      advice:
+        '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory.',
+      detect: ({ trust }) => listed(trust.entries().flatMap(({ rejection }) => rejection ?? [])),
+    },
+    CertificateExpiring: {
+      level: 'warning',
+      minutes: 10,
+      summary:
+        'A certificate has less than 14 days left, or a CA less than 90, and less than a quarter of its lifetime.',
+      advice: `Find out why it was not renewed. ${HOW_TO_REPLACE}`,
+      detect: ({ trust, clock }) =>
+        describeEach(trust, ({ validity }) =>
+          validity?.problem(clock.now()) ? undefined : validity?.warning(clock.now()),
+        ),
+    },
+    AuthenticationFailures: {
+      level: 'warning',
+      // A single burst is reported for five minutes, and needs no operator.
+      minutes: 10,
+      summary: 'At least 50 requests failed authentication within a minute.',
+      advice:
+        '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
+        'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet minutes at most.',
+      detect: ({ failures }) => failures.problem,
+    },
+    CallsThrottled: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'Calls of an account are throttled to save space in the audit log.',
+      advice:
+        '`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, ' +
+        'or raise `journal-budget` if the calls are wanted.',
+      detect: ({ budget }) => budget.problem,
+    },
+    ErasureFailed: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'Deleted secrets may still be in the files of the database.',
+      advice:
+        'Stop other programs that read the database, and check that the disk has space for two copies of it. The server retries automatically.',
+      detect: ({ erasureProblem }) => erasureProblem(),
+    },
+    JobFailing: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'A background job, such as a rotation or a deletion, is failing.',
+      advice:
+        'Look for `job-failed` in the server’s output, and fix the cause. The server retries automatically.',
+      detect: ({ jobs }) => listed(jobs.status().failing),
+    },
+    SettingsNotApproved: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'Some settings are not applied, because the custodians have not approved them.',
+      advice:
+        'Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. ' +
+        'Remove `init`: a server with custodians never applies it.',
+      detect: ({ custodians }) => listed(custodians.heldBack()),
+    },
+    SettingsDiffer: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'This node was started with other settings than those that all nodes share.',
+      advice:
+        'If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct them. ' +
+        'Restart each node that still reports this.',
+      detect: ({ sharedSettings }, state) =>
+        listed([...(sharedSettings?.differing() ?? []), ...(state?.hasOtherBackup ? ['backup'] : [])]),
+    },
+    ReviewsOverdue: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'Approved actions have awaited review for more than 30 days.',
+      advice:
+        'List them with `lockholm custodians review`, and have a reviewer who took no part sign a finding on each.',
+      detect: (_, state) => (state?.overdueReviews ? `${state.overdueReviews} overdue` : undefined),
+    },
+    ClockJumped: {
+      level: 'warning',
+      minutes: 5,
+      summary:
+        'The clock jumped by more than a day, or the server was off for more than seven. Locks and retention do not expire.',
+      advice:
+        'Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume within seven ' +
+        'days. If it is right, run `lockholm admin clock acknowledge --yes`.',
+      detect({ jobs }) {
+        const { needsOperator, message } = jobs.status();
+        return needsOperator && message;
+      },
+    },
+  },
+} satisfies Problems<WatchedServer, ServerState>;
+
+const describeEach = (trust: WatchedServer['trust'], describe: (entry: TrustEntry) => string | undefined) =>
+  listed(trust.entries().flatMap((entry) => (describe(entry) ? `${entry.name}: ${describe(entry)}` : [])));

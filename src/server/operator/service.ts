@@ -1,0 +1,23 @@
+/**
+ * The service behind the operator's socket. Its calls go through the same pipeline as all others, by a caller of
+ * type Operator, and are journalled under OPERATOR_ACCOUNT. Why it is a part of its own:
+ * docs/internals/decisions/subsystems.md#the-operators-service.
+ */
+
+import type { Operation, Service } from '../../base/aws/call.ts';
+import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
+import type { OperatorOperation } from '../platform/service/operator/operation.ts';
+import { OPERATOR_EVENTS } from '../platform/service/server-event.ts';
+import type { EnforcingParts } from './custodians/gate.ts';
+import { enforceApproval } from './custodians/gate.ts';
+
+/** Builds the service, in which every covered operation needs its approval. Throws on a duplicate name. */
+export function operatorService(parts: EnforcingParts, all: readonly OperatorOperation[]): Service {
+  const operations = new Map<string, Operation>();
+  for (const operation of all.flatMap((one) => enforceApproval(one, parts))) {
+    if (operations.has(operation.name))
+      throw new Error(`two operator operations are named ${operation.name}`);
+    operations.set(operation.name, operation);
+  }
+  return { name: OPERATOR_SERVICE, eventSource: OPERATOR_EVENTS, operations };
+}

@@ -1,0 +1,81 @@
+/** Keeps a copy of the local certificate authority in a row, so that clients still trust a restored server. */
+
+import { randomUUID } from 'node:crypto';
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
+import { replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import { authorityKeyPath, authorityPath } from './authority-files.ts';
+
+interface AuthorityRow {
+  readonly certificate: string;
+  readonly salt: string;
+  /** The encrypted private key, in base64. */
+  readonly sealed: string;
+}
+
+const authorityTable = settingTable.as<AuthorityRow>();
+const ROW_ID = 'tls-authority';
+
+/** The row MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC is never stored. */
+async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promise<Uint8Array> {
+  const [mac] = await authenticator.authenticate([
+    { table: 'tls-wrapping-key', id: salt, version: 1, content: Buffer.alloc(0) },
+  ]);
+  return assertDefined(mac, 'MAC').subarray(1);
+}
+
+/** Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is fixed. */
+export async function storeAuthority(
+  data: string,
+  rows: Rows,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const certificate = await readFile(authorityPath(data), 'utf8');
+  const stored = await rows.get(authorityTable, ROW_ID);
+  if (stored?.value.certificate === certificate) return;
+  const salt = randomUUID();
+  const key = await wrappingKey(salt, authenticator);
+  const { ciphertext, tag } = gcmEncrypt(
+    key,
+    FIXED_NONCE,
+    Buffer.from(certificate),
+    await readFile(authorityKeyPath(data)),
+  );
+  await rows.commit(
+    authorityTable.upsert(ROW_ID, stored, {
+      certificate,
+      salt,
+      sealed: Buffer.concat([ciphertext, tag]).toString('base64'),
+    }),
+  );
+}
+
+/** Deletes the row, whose wrapping key ends with a rotation of the seal. The next start stores it again. */
+export async function dropStoredAuthority(rows: Rows): Promise<void> {
+  const stored = await rows.get(authorityTable, ROW_ID);
+  if (stored !== undefined) await rows.commit(authorityTable.delete(stored));
+}
+
+/** Writes the files of the stored authority, if there is one. */
+export async function restoreAuthority(
+  data: string,
+  rows: Rows,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const stored = await rows.get(authorityTable, ROW_ID);
+  if (stored === undefined) return;
+  const { certificate, salt, sealed } = stored.value;
+  const key = gcmOpen(
+    await wrappingKey(salt, authenticator),
+    FIXED_NONCE,
+    Buffer.from(certificate),
+    Buffer.from(sealed, 'base64'),
+  );
+  await mkdir(dirname(authorityPath(data)), { recursive: true, mode: 0o700 });
+  await replaceFileDurably(authorityKeyPath(data), assertDefined(key, 'key of the authority'), 0o600);
+  await replaceFileDurably(authorityPath(data), certificate, 0o644);
+}

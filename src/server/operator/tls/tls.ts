@@ -1,0 +1,64 @@
+/** The sources of the certificates with which the server listens. */
+
+import { isIP } from 'node:net';
+import { DAY_MS } from '../../../base/clock.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { certificateFiles, type TrustSource } from '../../../base/files/trust/material.ts';
+import { type TlsCertificate, Validity } from '../../../base/files/trust/validity.ts';
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { openLocalAuthority } from './local-authority.ts';
+
+const RENEWAL_MS = 14 * DAY_MS;
+
+/** Returns the source of the API's certificate; undefined for plain HTTP. */
+export async function apiCertificate(settings: Settings): Promise<TrustSource<TlsCertificate> | undefined> {
+  const { tls, tlsCert, tlsKey, listen, data, s3Domain, publicUrl, consoleUrl } = settings;
+  if (tlsCert !== null && tlsKey !== null) return serverFiles('--tls', tlsCert, tlsKey);
+  if (tls === 'off') return undefined;
+  const authority = await openLocalAuthority(data);
+  const names = [
+    // S3 Control is at ACCOUNT.localhost. OpenSSL does not accept a wildcard for a top-level domain.
+    '*.localhost',
+    `${FIRST_ACCOUNT}.localhost`,
+    ...(isAny(listen.host) ? [] : [listen.host]),
+    ...(publicUrl === null ? [] : withAccountNames(hostOf(publicUrl))),
+    ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
+    ...(consoleUrl === null ? [] : [hostOf(consoleUrl)]),
+  ];
+  let issued = { at: Date.now(), certificate: authority.issue(names) };
+  return {
+    name: 'the certificate of --tls auto',
+    read() {
+      if (Math.abs(Date.now() - issued.at) > RENEWAL_MS)
+        issued = { at: Date.now(), certificate: authority.issue(names) };
+      return issued.certificate;
+    },
+    check: ({ cert }) => new Validity(cert),
+  };
+}
+
+/** `flag` begins the names of the two settings. */
+export const serverFiles = (flag: string, cert: string, key: string): TrustSource<TlsCertificate> =>
+  certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
+
+/** Throws if clients would refuse a certificate that the settings name, or if its key is not the right one. */
+export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
+  const sources = [
+    ...(tlsCert && tlsKey ? [serverFiles('--tls', tlsCert, tlsKey)] : []),
+    ...(xksTlsCert && xksTlsKey ? [serverFiles('--xks-tls', xksTlsCert, xksTlsKey)] : []),
+  ];
+  for (const source of sources) {
+    try {
+      const problem = source.check(source.read()).problem(Date.now());
+      if (problem !== undefined) throw new Error(problem);
+    } catch (cause) {
+      throw new Error(`${source.name} cannot be used: ${messageOf(cause)}`, { cause });
+    }
+  }
+}
+
+/** Clients of S3 Control connect to ACCOUNT.HOST. */
+const withAccountNames = (host: string): string[] => (isIP(host) === 0 ? [host, `*.${host}`] : [host]);
+const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
+const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';

@@ -1,0 +1,128 @@
+/**
+ * The only list of a server's trust material (docs/reference/server-files.md, "Certificates"). `status`, the metrics and the
+ * alerts derive from it. The clients of the database and of buckets also run in other processes, so each has a
+ * `TrustMaterial` of its own on the same files. The certificates of HSM clusters belong to tenants, and are not listed.
+ */
+
+import {
+  authorities,
+  authoritiesFile,
+  followExtraAuthorities,
+  TrustMaterial,
+  type TrustSource,
+} from '../../../base/files/trust/material.ts';
+import { type TlsCertificate, Validity } from '../../../base/files/trust/validity.ts';
+import type { Log } from '../../../base/log.ts';
+import { type PostgresAddress, trustSourcesOf } from '../../platform/database/postgres/address.ts';
+import type { AllowedProxy } from '../../platform/service/platform.ts';
+import type { LiveSettings } from '../../settings/live.ts';
+import { authorityPath } from './authority-files.ts';
+import { apiCertificate, serverFiles } from './tls.ts';
+
+export interface TrustParts {
+  readonly live: Pick<LiveSettings, 'current'>;
+  readonly database: PostgresAddress | undefined;
+  /** The roots in force, in PEM, unless they are the default ones or none. */
+  readonly attestationRoots: string | null | undefined;
+  /** The value of NODE_EXTRA_CA_CERTS. */
+  readonly extraAuthorities: string | undefined;
+  readonly log: Log;
+}
+
+/** Each member is undefined if the server has no such material. The names are label values of a metric. */
+async function sourcesOf({ live, database, attestationRoots, extraAuthorities }: TrustParts) {
+  const { tls, data, xksListen, xksTlsCert, xksTlsKey, xksClientCa, objectsCa, backupCa } = live.current;
+  const file = (setting: string, path: string | null | undefined) =>
+    path ? authoritiesFile(setting, path) : undefined;
+  const postgres = database && trustSourcesOf(database);
+  return {
+    api: await apiCertificate(live.current),
+    'local-ca': file('the CA of --tls auto in', tls === 'auto' ? authorityPath(data) : null),
+    xks: xksListen && xksTlsCert && xksTlsKey ? serverFiles('--xks-tls', xksTlsCert, xksTlsKey) : undefined,
+    'xks-client-ca': file('--xks-client-ca', xksListen && xksClientCa),
+    database: postgres?.client,
+    'database-ca': postgres?.ca,
+    'objects-ca': file('--objects-ca', objectsCa),
+    'backup-ca': file('--backup-ca', backupCa),
+    'extra-ca': file('NODE_EXTRA_CA_CERTS', extraAuthorities),
+    // Custodians approve these certificates, and nodes share them, so a changed file must not replace them.
+    'attestation-roots': attestationRoots
+      ? authorities('--attestation-roots', () => attestationRoots)
+      : undefined,
+  } satisfies Record<string, TrustSource<unknown> | undefined>;
+}
+
+export type TrustUse = keyof Awaited<ReturnType<typeof sourcesOf>> | 'xks-allow-list';
+
+/** The state of one certificate, or of one file of authorities. */
+export interface TrustEntry extends Pick<TrustMaterial<unknown>, 'name' | 'validity' | 'rejection'> {
+  readonly use: TrustUse;
+}
+
+export interface TrustList {
+  readonly api: TrustMaterial<TlsCertificate> | undefined;
+  readonly xks: TrustMaterial<TlsCertificate> | undefined;
+  readonly xksClientCa: TrustMaterial<string> | undefined;
+  /** It reads only memory. */
+  entries(): readonly TrustEntry[];
+  /** Reads all sources now. */
+  refresh(): void;
+  close(): void;
+}
+
+/** Starts following all trust material. A source that cannot be read has a `rejection`, and fails its first user. */
+export async function openTrustList(parts: TrustParts): Promise<TrustList> {
+  const sources = await sourcesOf(parts);
+  const all = new Map<TrustUse, TrustMaterial<unknown>>();
+  for (const [use, source] of Object.entries(sources) as [TrustUse, TrustSource<unknown> | undefined][])
+    if (source !== undefined) all.set(use, logChanges(new TrustMaterial(source), parts.log));
+  const find = <T>(use: TrustUse) => all.get(use) as TrustMaterial<T> | undefined;
+  followExtraAuthorities(find('extra-ca'));
+  return {
+    api: find('api'),
+    xks: find('xks'),
+    xksClientCa: find('xks-client-ca'),
+    entries: () => [
+      ...[...all].map(([use, { name, validity, rejection }]) => ({ use, name, validity, rejection })),
+      ...parts.live.current.xksAllowList.flatMap(proxyEntry),
+    ],
+    refresh() {
+      for (const each of all.values()) each.refresh();
+    },
+    close() {
+      for (const each of all.values()) each.close();
+    },
+  };
+}
+
+function logChanges<T>(material: TrustMaterial<T>, log: Log): TrustMaterial<T> {
+  let before = material.validity;
+  const problem = before?.problem(Date.now());
+  if (problem !== undefined) log.error('peers will refuse a certificate', { of: material.name, problem });
+  material.follow(() => {
+    const { name, validity, rejection: reason } = material;
+    if (reason !== undefined)
+      log.error('a certificate was not renewed: the previous one stays in use', { reason });
+    else if (validity !== undefined && validity !== before)
+      log.info('a certificate was renewed', { of: name, validTo: new Date(validity.expires).toISOString() });
+    before = validity;
+  });
+  return material;
+}
+
+const proxyValidities = new WeakMap<AllowedProxy, Validity>();
+
+/** The allow list and its CAs are a setting that nodes share, so `reload` reads them. */
+function proxyEntry(proxy: AllowedProxy): readonly TrustEntry[] {
+  if (proxy.ca === undefined) return [];
+  const validity = proxyValidities.get(proxy) ?? new Validity(proxy.ca, 'authorities');
+  proxyValidities.set(proxy, validity);
+  return [
+    {
+      use: 'xks-allow-list',
+      name: `the CA of ${proxy.host} in --xks-allow-list`,
+      validity,
+      rejection: undefined,
+    },
+  ];
+}

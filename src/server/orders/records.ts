@@ -1,0 +1,103 @@
+/** The operator's records of legal orders. Tenants see only server/platform/service/custodians/notices.ts. */
+
+import { createHash } from 'node:crypto';
+import { ServiceError } from '../../base/errors.ts';
+import type { Region } from '../../base/ids.ts';
+import { canonicalJson } from '../../base/text/canonical-json.ts';
+import type { Rows, Stored } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { defineTable } from '../platform/database/table.ts';
+import { type OrderTerms, orderRecords } from '../platform/service/custodians/notices.ts';
+import type { DisclosureItem, Withholding } from '../platform/service/disclosure.ts';
+import { schedulerOf } from '../platform/service/jobs.ts';
+import type { GivenCiphertext } from '../services/kms/index.ts';
+import type { ArchiveName } from './archive-store.ts';
+
+/** `content` and `statements` count items, and `bytes` is the size of the content. */
+export type Tally = { content: number; statements: number; bytes: number };
+
+export const orderStates = ['open', 'rejected', 'approved', 'produced'] as const;
+
+/** Times are milliseconds since the epoch. */
+export interface Order {
+  readonly terms: OrderTerms;
+  readonly state: (typeof orderStates)[number];
+  readonly opened: number;
+  readonly list: Tally & { readonly hash: string };
+  /** The end of the delay. It is absent if notice is immediate. */
+  readonly noticeDue?: number;
+  /** The ids of the approved actions: the production, then each further delay. */
+  readonly actions: readonly string[];
+  readonly approved?: number;
+  readonly noticed?: number;
+  readonly rejection?: string;
+  readonly archive?: Tally & { readonly sha256: string };
+  /** Counts the attempts to produce the archive. Only the last one can complete the order. */
+  readonly attempt?: number;
+}
+
+/** An item as the approvers saw it. It never changes. */
+export interface ListedItem extends DisclosureItem {
+  /** The ARN of the resource, or of the key of a given ciphertext. */
+  readonly resource: string;
+  readonly region: Region;
+  readonly ciphertext?: GivenCiphertext;
+  readonly withheld?: Withholding;
+}
+
+export interface OrderItem {
+  readonly listed: ListedItem;
+  /** It is committed before the first byte enters an archive. `keys` are the ARNs of the KMS keys that were used. */
+  readonly read?: {
+    readonly time: number;
+    readonly keys: readonly string[];
+    /** It is set if a restore may have lost the record of a read. */
+    readonly assumed?: true;
+  };
+  /** Whether the tenant's log has the read. */
+  readonly isPublished?: boolean;
+  /** The reason why the item could not be produced after all. */
+  readonly failed?: Withholding;
+}
+
+export const orderTable = defineTable<Order>({ name: 'legal-order', ...orderRecords });
+/** The order has the hash of its items. */
+export const itemTable = defineTable<OrderItem>({ name: 'order-item', ...orderRecords, isDeciding: false });
+
+export const archiveName = ({ terms, attempt = 0 }: Order): ArchiveName => ({ order: terms.id, attempt });
+
+export const MAX_ITEMS = 999_999;
+
+/** Items are numbered from 1. */
+export const itemNumber = (number: number): string => String(number).padStart(6, '0');
+export const itemRowId = (order: string, number: number): string => `${order}/${itemNumber(number)}`;
+export const itemsOf = (rows: Rows, order: string) => scanAll(rows, itemTable, `${order}/`);
+
+/** Returns the item's full name, which for an object is its ARN. */
+export const itemName = ({ resource, name }: ListedItem): string =>
+  name === '' ? resource : `${resource}/${name}`;
+
+export async function requireOrder(rows: Rows, id: string): Promise<Stored<Order>> {
+  const found = await rows.get(orderTable, id);
+  if (found === undefined)
+    throw new ServiceError('NotFoundException', `There is no order ${id}. To see all: lockholm orders list`);
+  return found;
+}
+
+/** Counts and hashes the stored list of an order. */
+export async function summariseList(rows: Rows, order: string): Promise<Order['list']> {
+  const tally = { content: 0, statements: 0, bytes: 0 };
+  const hash = createHash('sha256');
+  for await (const { value } of itemsOf(rows, order)) {
+    hash.update(`${canonicalJson(value.listed)}\n`);
+    tally[value.listed.withheld ? 'statements' : 'content'] += 1;
+    if (!value.listed.withheld) tally.bytes += value.listed.size;
+  }
+  return { ...tally, hash: hash.digest('hex') };
+}
+
+export type OrderJob = 'produce-order' | 'notice-order' | 'clear-order';
+
+/** The payload names the account, so that the job waits while a restore has suspended it. */
+export const scheduleJob = (kind: OrderJob, { id, account }: OrderTerms, due: number) =>
+  schedulerOf<Record<OrderJob, { account: string }>>()(kind, id, { account }, due);

@@ -1,0 +1,136 @@
+/** The state of one call in the pipeline. */
+
+import { randomUUID } from 'node:crypto';
+import type { Call, Caller, CallRecord, Signature } from '../../../base/aws/call.ts';
+import type { AccountId, Region } from '../../../base/ids.ts';
+import { StepBudget } from '../../../base/scheduling/step-budget.ts';
+import { isConflict } from '../database/conflict.ts';
+import type { CommitEvent } from '../database/contract.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+import type { RequestBody } from './http/body-stream.ts';
+import type { Admission } from './journal-budget.ts';
+import type { HeldRows } from './row-queues.ts';
+import type { BoundOperation, Fields } from './services.ts';
+
+export interface CallFacts {
+  readonly bound: BoundOperation;
+  readonly requestId: string;
+  readonly time: number;
+  readonly region: Region;
+  readonly caller: Caller;
+  /** Defaults to the caller's account. It is set for callers that have none. */
+  readonly account?: AccountId | undefined;
+  readonly sourceIp: string;
+  readonly userAgent: string;
+  readonly tlsVersion: string | undefined;
+  readonly referer?: string | undefined;
+  readonly replaces?: string | undefined;
+  readonly signature?: Signature | undefined;
+  readonly stream?: RequestBody | undefined;
+  readonly chosenId?: string;
+  /** Whether Lockholm makes the call, as a step of another call or of a job. */
+  readonly isInternal?: boolean;
+}
+
+/** Commits a change together with the success event of the call. */
+export type CommitCall = (call: PipelineCall, change: RowsChange) => Promise<CommitEvent>;
+
+const emptyRecord = (): CallRecord => ({
+  owners: [],
+  allowedBy: [],
+  refusal: undefined,
+  resources: [],
+  uses: [],
+  responseElements: null,
+  additionalEventData: null,
+});
+
+const budgetOf = ({ type }: Caller): StepBudget =>
+  new StepBudget(type === 'Anonymous' || type === 'WebIdentityUser' ? 'unsigned' : 'signed');
+
+/** An operation's view of its call. It allows one commit, and only after a streamed body has been verified. */
+export class PipelineCall implements Call<RowsChange> {
+  readonly bound: BoundOperation;
+  readonly requestId: string;
+  readonly eventId: string = randomUUID();
+  readonly time: number;
+  readonly service: string;
+  readonly operation: string;
+  readonly account: AccountId;
+  readonly region: Region;
+  readonly caller: Caller;
+  readonly sourceIp: string;
+  readonly userAgent: string;
+  readonly tlsVersion: string | undefined;
+  readonly referer: string | undefined;
+  readonly replaces: string | undefined;
+  readonly signature: Signature | undefined;
+  readonly chosenId: string | undefined;
+  readonly isInternal: boolean;
+  record: CallRecord = emptyRecord();
+  budget: StepBudget;
+  /** Set once the input is decoded and valid. */
+  input: Fields | undefined;
+  /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
+  admission: Admission | 'throttled';
+  /** The success event, once it is committed with the call's change. */
+  committed: CommitEvent | undefined;
+  change: RowsChange | undefined;
+  /** Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused. */
+  commitBegun = false;
+  /** The rows that are locked for this call until it ends; set once it commits a change. */
+  held: HeldRows | undefined;
+  readonly #commit: CommitCall;
+  readonly #stream: RequestBody | undefined;
+
+  constructor(facts: CallFacts, commit: CommitCall) {
+    this.bound = facts.bound;
+    this.requestId = facts.requestId;
+    this.time = facts.time;
+    this.service = facts.bound.service.name;
+    this.operation = facts.bound.operation.name;
+    this.account = facts.account ?? facts.caller.account;
+    this.region = facts.region;
+    this.caller = facts.caller;
+    this.budget = budgetOf(facts.caller);
+    this.sourceIp = facts.sourceIp;
+    this.userAgent = facts.userAgent;
+    this.tlsVersion = facts.tlsVersion;
+    this.referer = facts.referer;
+    this.replaces = facts.replaces;
+    this.signature = facts.signature;
+    this.chosenId = facts.chosenId;
+    this.isInternal = facts.isInternal === true;
+    // An internal call is a step of work that was already admitted, so it is never throttled.
+    this.admission = facts.isInternal ? 'authorised' : 'refused';
+    this.#stream = facts.stream;
+    this.#commit = commit;
+  }
+
+  /** Whether the call can run again from its beginning. */
+  get repeatable(): boolean {
+    return this.#stream === undefined && this.committed === undefined;
+  }
+
+  /** Clears what the last run recorded. */
+  restart(): void {
+    this.record = emptyRecord();
+    this.budget = budgetOf(this.caller);
+    this.commitBegun = false;
+  }
+
+  async commit(change: RowsChange): Promise<void> {
+    if (this.commitBegun) throw new TypeError(`${this.operation} commits twice`);
+    if (this.#stream?.verified === false)
+      throw new TypeError(`${this.operation} commits before it read its body`);
+    this.commitBegun = true;
+    try {
+      this.committed = await this.#commit(this, change);
+      this.change = change;
+    } catch (error) {
+      // After a conflict nothing took effect. An operation that cannot run again may read the rows and commit again.
+      if (isConflict(error)) this.commitBegun = false;
+      throw error;
+    }
+  }
+}

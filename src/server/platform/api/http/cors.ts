@@ -1,0 +1,33 @@
+/** Cross-origin requests from browsers (Fetch standard, "CORS protocol"). */
+
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { commonFaults, toServiceError } from '../errors.ts';
+import type { Protocol, Reply } from '../protocol.ts';
+
+/** Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not journalled. */
+export function answerPreflight(
+  protocols: readonly Protocol[],
+  head: HttpHead,
+  catchUp: () => Promise<void> | undefined,
+): Promise<Reply> | undefined {
+  if (head.method !== 'OPTIONS') return undefined;
+  for (const protocol of protocols) {
+    const answer = protocol.crossOrigin?.preflight(head, catchUp);
+    if (answer !== undefined)
+      return answer.catch((error: unknown) => protocol.errorReply(toServiceError(error, commonFaults)));
+  }
+  return undefined;
+}
+
+/** Returns `answer`, or a function that first adds the headers that let a page of another origin read the reply. */
+export function withCorsHeaders(
+  { crossOrigin }: Protocol,
+  head: HttpHead,
+  answer: (reply: Reply) => void,
+): (reply: Reply) => void {
+  if (crossOrigin === undefined || head.get('origin') === undefined) return answer;
+  return async (reply) => {
+    const headers = await crossOrigin.headers(head).catch(() => []);
+    answer({ ...reply, headers: [...(reply.headers ?? []), ...headers] });
+  };
+}

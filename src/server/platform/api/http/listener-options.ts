@@ -1,0 +1,26 @@
+import type { Log } from '../../../../base/log.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import type { Pipeline } from '../pipeline.ts';
+import type { Protocol, Reply } from '../protocol.ts';
+import type { ClientCertificate, ListenerCertificate } from './http-server.ts';
+import type { ListenerLimits } from './listener-limits.ts';
+
+export interface ListenerOptions {
+  readonly pipeline: Pipeline;
+  /** In order of preference: the first protocol that recognises a request handles it. */
+  readonly protocols: readonly Protocol[];
+  readonly log: Log;
+  /** Returns why the server is not ready, or undefined if it is. /healthz reports this. */
+  readonly unready: () => string | undefined;
+  /** Returns a problem that does not stop the server from serving, or undefined. */
+  readonly degraded?: () => string | undefined;
+  readonly limits?: Partial<ListenerLimits>;
+  /** If absent, the listener serves plain HTTP. */
+  readonly tls?: ListenerCertificate | undefined;
+  /** With TLS, other clients are disconnected before a request is read. */
+  readonly client?: ClientCertificate | undefined;
+  /** Answers a GET or HEAD that has no Authorization header, before any protocol. Undefined leaves it to them. */
+  readonly page?: (head: HttpHead) => Promise<Reply> | undefined;
+  /** Returns the headers that are added to every response. */
+  readonly headers?: () => readonly (readonly [name: string, value: string])[];
+}

@@ -1,0 +1,143 @@
+/** Keeps one account, or strangers, from filling the disk with events: docs/internals/decisions/ledger.md#the-budget-of-events. */
+
+import type { Call, Caller } from '../../../base/aws/call.ts';
+import { type Clock, DAY_MS } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
+import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
+import type { EncodedEvent } from '../audit/contract.ts';
+
+export interface JournalBudgetParts {
+  /** The size of each budget of an account. The value may change at run time. */
+  readonly bytesPerDay: () => number;
+  /** Measures the disk under the journal. */
+  readonly freeBytes: () => number;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** A call is `refused` if it fails before it has been authorised. */
+export type Admission = 'authorised' | 'refused';
+type Sender = Pick<Call, 'account' | 'caller'>;
+
+/** An account is heavy once it has recently written this many times the space that is still free. */
+const HEAVY_RATIO = 8;
+/** The part of an account's budget that one user or role can spend. */
+const PRINCIPAL_SHARE = 1 / 4;
+const MEASURE_EVERY_MS = 1000;
+const WARN_EVERY_MS = 60_000;
+const UNLIMITED: readonly TokenBucket[] = [];
+
+/** The counts of a party: an account's own principals, its anonymous callers, or its web identities. */
+interface Usage {
+  /** The bytes written, which decay with a half-life of one day. */
+  bytes: number;
+  decayedAt: number;
+  /** The calls that were throttled since the last warning. */
+  throttled: number;
+  warnedAt: number;
+}
+
+/** Limits the event bytes of refused calls, anonymous calls and heavy accounts. Each node counts for its own disk. */
+export class JournalBudget {
+  readonly #parts: JournalBudgetParts;
+  readonly #usage = new LruCache<Usage>({ bytes: 8 * MIB, sizeOf: smallValue });
+  readonly #ofParties = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
+  /** Tenants can create principals at will, which must not evict the budgets of accounts. */
+  readonly #ofPrincipals = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
+  #free = { bytes: 0, at: Number.NEGATIVE_INFINITY };
+  #lastThrottled: { readonly party: string; readonly admission: Admission; readonly at: number } | undefined;
+
+  constructor(parts: JournalBudgetParts) {
+    this.#parts = parts;
+  }
+
+  /** The warning for the operator, if a call was throttled in the last minute. */
+  get problem(): string | undefined {
+    const last = this.#lastThrottled;
+    if (last === undefined || this.#parts.clock.now() - last.at > WARN_EVERY_MS) return undefined;
+    return `${last.admission} calls of account ${last.party} exceed the journal-budget`;
+  }
+
+  /** Returns whether the call may write an event. If not, the call is counted, and MUST be throttled. */
+  admit(call: Sender, admission: Admission): boolean {
+    const now = this.#parts.clock.now();
+    const usage = this.#usageOf(call, now);
+    if (this.#bucketsOf(call, admission, usage, now).every((bucket) => bucket.waitMs(now) === 0)) return true;
+    const party = partyOf(call);
+    this.#lastThrottled = { party, admission, at: now };
+    usage.throttled += 1;
+    if (Math.abs(now - usage.warnedAt) >= WARN_EVERY_MS) {
+      const fields = {
+        account: party,
+        admission,
+        principal: call.caller.principalId,
+        calls: usage.throttled,
+      };
+      this.#parts.log.warn('calls are throttled because they exceed the journal-budget', fields);
+      usage.throttled = 0;
+      usage.warnedAt = now;
+    }
+    return false;
+  }
+
+  /** Counts an event and its copies against the caller, never against the owner of a resource. */
+  charge(call: Sender, admission: Admission, event: EncodedEvent): void {
+    const now = this.#parts.clock.now();
+    const usage = this.#usageOf(call, now);
+    const bytes = sizeOf(event);
+    usage.bytes += bytes;
+    for (const bucket of this.#bucketsOf(call, admission, usage, now)) bucket.spend(bytes, now);
+  }
+
+  #bucketsOf(call: Sender, admission: Admission, usage: Usage, now: number): readonly TokenBucket[] {
+    const { caller } = call;
+    if (caller.type === 'Operator') return UNLIMITED;
+    const isHeavy = usage.bytes > HEAVY_RATIO * this.#freeBytes(now);
+    if (admission === 'authorised' && caller.type !== 'Anonymous' && !isHeavy) return UNLIMITED;
+    const perDay = this.#parts.bytesPerDay();
+    const key = `${partyOf(call)} ${admission} ${perDay}`;
+    const ofParty = this.#ofParties.getOrCreate(key, () => dailyBucket(perDay));
+    if (isStranger(caller)) return [ofParty];
+    const principal = principalKeyOf(caller);
+    return [
+      ofParty,
+      this.#ofPrincipals.getOrCreate(`${key} ${principal}`, () => dailyBucket(perDay * PRINCIPAL_SHARE)),
+    ];
+  }
+
+  #usageOf(call: Sender, now: number): Usage {
+    const usage = this.#usage.getOrCreate(partyOf(call), newUsage);
+    if (now - usage.decayedAt >= MEASURE_EVERY_MS) {
+      usage.bytes *= 0.5 ** ((now - usage.decayedAt) / DAY_MS);
+      usage.decayedAt = now;
+    }
+    return usage;
+  }
+
+  #freeBytes(now: number): number {
+    if (Math.abs(now - this.#free.at) >= MEASURE_EVERY_MS)
+      this.#free = { bytes: this.#parts.freeBytes(), at: now };
+    return this.#free.bytes;
+  }
+}
+
+const newUsage = (): Usage => ({ bytes: 0, decayedAt: 0, throttled: 0, warnedAt: 0 });
+
+/** Whether the caller is journalled in an account that gave it no credentials. */
+const isStranger = ({ type }: Caller): boolean => type === 'Anonymous' || type === 'WebIdentityUser';
+
+/** Sessions count as their role or user, because a caller can create any number of them. */
+export const principalKeyOf = ({ session, principalId, account }: Caller): string =>
+  session === undefined ? principalId : session.source || account;
+
+/** Names the caller's party: an account's own principals, its anonymous callers, or its web identities. */
+export const partyOf = ({ account, caller }: Sender): string =>
+  isStranger(caller) ? `${account} (${caller.type})` : account;
+
+/** The bytes of one hour can be spent at once. */
+const dailyBucket = (bytes: number): TokenBucket =>
+  new TokenBucket({ burst: bytes / 24, perSecond: (bytes * 1000) / DAY_MS });
+
+const sizeOf = ({ envelope, body, copies }: EncodedEvent): number =>
+  envelope.length + body.length + (copies?.reduce((sum, copy) => sum + sizeOf(copy), 0) ?? 0);

@@ -1,0 +1,105 @@
+/** Decides whether an account may grow: docs/internals/decisions/ledger.md. */
+
+import type { AtLimit, Call, Service } from '../../../base/aws/call.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { SHARE_RATIO } from '../../../base/files/disk-space.ts';
+import type { Account } from '../auth/accounts.ts';
+import { bytesOf } from '../database/charges.ts';
+import type { Amounts } from '../database/contract.ts';
+
+/** `limit`: the account has reached one of its limits. `full`: only the reserve of the disk is left. */
+export class QuotaError extends CodedError<'limit' | 'full'> {
+  override readonly name = 'QuotaError';
+}
+
+/** The default limit on the HSMs of one of several accounts: AWS's quota for two Regions. */
+const DEFAULT_PROCESSES = 12;
+
+export interface Standing {
+  readonly account: Pick<Account, 'storageLimit' | 'hsmLimit'> | undefined;
+  readonly used: Amounts;
+  /** The bytes of uploads in progress. */
+  readonly reserved: number;
+  /** The bytes of the blocks that it has written to the same disk. */
+  readonly blockBytes: number;
+  /** The bytes that are free for tenants. */
+  readonly room: number;
+  readonly hasContentOnDisk: boolean;
+  /** Whether the server has no other account. */
+  readonly isAlone: boolean;
+}
+
+export interface Limits {
+  /** Infinity means no limit. `share` is the default of several accounts, which depends on the free space. */
+  readonly bytes: number | 'share';
+  readonly processes: number;
+}
+
+/** Returns the limits that the operator has set, or else the defaults. */
+export function limitsOf({ account, isAlone }: Pick<Standing, 'account' | 'isAlone'>): Limits {
+  const { storageLimit = isAlone ? null : 'share', hsmLimit = isAlone ? null : DEFAULT_PROCESSES } =
+    account ?? {};
+  return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
+}
+
+/** Returns the bytes of rows and content that count towards the default share. */
+export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing): number =>
+  used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
+
+const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
+
+/**
+ * Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. The
+ * message gives the usage only if `isOwnCall`, because other accounts and anonymous clients can write to a bucket too.
+ */
+export function refusalOf(
+  standing: Standing,
+  growth: Amounts,
+  needed: number,
+  isOwnCall = false,
+): readonly [code: QuotaError['code'], message: string] | undefined {
+  const { used, reserved, room, hasContentOnDisk } = standing;
+  const { bytes, processes } = limitsOf(standing);
+  const advice = (held: number, unit: string) => (isOwnCall ? `It holds ${held} ${unit}. ${ADVICE}` : ADVICE);
+  if (growth.processes > 0 && used.processes + growth.processes > processes)
+    return [
+      'limit',
+      `The account has reached its limit of ${processes} HSMs in all Regions. ${advice(used.processes, 'HSMs')}`,
+    ];
+  if (bytes !== 'share' && bytesOf(growth) > 0 && bytesOf(used) + reserved + bytesOf(growth) > bytes)
+    return [
+      'limit',
+      `The request would exceed the account's storage limit of ${bytes} bytes. ${advice(bytesOf(used) + reserved, 'bytes')}`,
+    ];
+  if (needed > room)
+    return [
+      'full',
+      'The storage of the server is full. Delete unused resources, or ask the operator for space.',
+    ];
+  if (bytes !== 'share') return undefined;
+  const content = hasContentOnDisk ? growth.contentBytes : 0;
+  // The share shrinks as others fill the disk. The owner of large volumes must then still get keys and users.
+  const held = heldWithoutBlocks(standing) + (content > 0 ? standing.blockBytes : 0);
+  const more = growth.rowBytes + content;
+  // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives it.
+  if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
+    return [
+      'limit',
+      `The request would exceed the account's default storage limit, ${SHARE_RATIO} times the server's free space. ${advice(held, 'bytes')}`,
+    ];
+  return undefined;
+}
+
+/** These operations remove something. The few bytes that they may add are bounded by what there is to remove. */
+const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
+
+/** Returns how a call is treated if it adds to an account that is at a limit. */
+export function atLimitOf(
+  service: Service,
+  { operation, caller, isInternal }: Pick<Call, 'operation' | 'caller'> & { readonly isInternal: boolean },
+): AtLimit {
+  if (caller.type === 'Operator') return 'allowed';
+  const declared = service.atLimit?.[operation] ?? (REMOVAL.test(operation) ? 'allowed' : 'refused');
+  if (declared !== 'internal') return declared;
+  return isInternal ? 'allowed' : 'refused';
+}

@@ -1,0 +1,399 @@
+/**
+ * Every call takes the same steps, regardless of protocol: `#answer` authenticates it, and `#perform` lists the rest. A
+ * request that fails before authentication gets no event of its own, so that it cannot be used to fill the disk.
+ */
+
+import { randomUUID } from 'node:crypto';
+import type { Caller, Target } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { ServiceError } from '../../../base/errors.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import type { HttpHead } from '../../../base/net/http-head.ts';
+import type { Client } from '../../../base/net/trusted-proxies.ts';
+import { EventLoopBatch } from '../../../base/scheduling/event-loop-batch.ts';
+import { asParty } from '../../../base/scheduling/party.ts';
+import { yieldIfBusy } from '../../../base/scheduling/time-slice.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import type { Authenticated } from '../auth/authenticator.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import { isConflict, retryConflicts } from '../database/conflict.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { PipelineCall } from './call.ts';
+import { CallMemory } from './call-memory.ts';
+import { Counters } from './counters.ts';
+import { tooManyEvents, toServiceError } from './errors.ts';
+import { eventFacts } from './event-facts.ts';
+import { type Admission, type JournalBudget, partyOf } from './journal-budget.ts';
+import type { Ledger } from './ledger.ts';
+import { atLimitOf } from './limits.ts';
+import type { Protocol, Reply } from './protocol.ts';
+import { RowQueues } from './row-queues.ts';
+import type { BoundOperation, Fields } from './services.ts';
+import { discard, ExternalSource, type Request, type Source } from './source.ts';
+import { ThrottledCalls } from './throttled-calls.ts';
+
+export type { Request };
+
+export interface PipelineParts {
+  readonly rows: Rows;
+  readonly journal: Journal;
+  /** Without it, no call is throttled for the size of its events. */
+  readonly budget?: JournalBudget;
+  /** Without it, no change is refused for its size. */
+  readonly ledger?: Pick<Ledger, 'commit'>;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly authorizer: Authorizer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly clientOf: (head: HttpHead) => Client;
+  /** On several nodes, every call first awaits this (database/catch-up.ts). */
+  readonly catchUp?: (() => Promise<void>) | undefined;
+  /** Rejects if the caller's account is suspended. */
+  readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
+  /** Holds back a successful response until what it depends on is backed up. If it rejects, the call fails. */
+  readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
+}
+
+/** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
+export interface InternalRequest {
+  readonly bound: BoundOperation;
+  readonly caller: Caller;
+  readonly region: Region;
+  /** As decoded: blobs are Uint8Array, timestamps milliseconds. */
+  readonly input: Fields;
+  /** These two are seen by the journal and by policies. They default to the name of the calling service. */
+  readonly sourceIp?: string;
+  readonly userAgent?: string;
+  /** Set it if the call only relays a client's request. By default, policies that require TLS allow the call. */
+  readonly tlsVersion?: string | undefined;
+  /** See `Call.chosenId`. */
+  readonly chosenId?: string;
+}
+
+/** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
+export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;
+
+/** The maximum number of changes that a party queues for one row, which is a few seconds of work for the store. */
+const MAX_WAITING = 1000;
+export const NEWEST_TLS = '1.3';
+const UNWRITABLE = 'the audit log cannot be written';
+
+interface Arrival {
+  readonly request: Request;
+  readonly authenticated: (account: string) => void;
+  readonly answer: (reply: Reply) => void;
+}
+
+/** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
+class Waited extends Error {}
+
+/** Runs external and internal calls. A call's result is returned only once its event is durable in the journal. */
+export class Pipeline {
+  /** Counts the requests that were refused before authentication, by error code. */
+  readonly refused = new Counters();
+  readonly throttled: ThrottledCalls;
+  onAnswered: CallObserver | undefined;
+  /** Receives each request whose signature or credentials were refused. It MUST NOT throw. */
+  onUnauthenticated: ((head: HttpHead, sourceIp: string, errorCode: string) => void) | undefined;
+  readonly #parts: PipelineParts;
+  readonly #queues = new RowQueues(MAX_WAITING);
+  readonly #memory = new CallMemory();
+  readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
+    const caughtUp = this.catchUp();
+    for (const arrival of arrivals) void this.#answer(arrival, caughtUp);
+  });
+  #unwritable: string | undefined;
+
+  constructor(parts: PipelineParts) {
+    this.#parts = parts;
+    this.throttled = new ThrottledCalls(parts.clock, async (facts) => {
+      try {
+        await parts.journal.append(parts.encodeEvent(facts));
+      } catch (error) {
+        parts.log.error(UNWRITABLE, { requestId: facts.requestId, error });
+      }
+    });
+  }
+
+  /** Why no call can succeed now, or undefined. */
+  get unready(): string | undefined {
+    return this.#unwritable;
+  }
+
+  /** Waits for the changes of other nodes, if there can be any. Rejects with StoreError. */
+  catchUp(): Promise<void> | undefined {
+    return this.#parts.catchUp?.();
+  }
+
+  /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
+  serve(request: Request, authenticated: (account: string) => void, answer: (reply: Reply) => void): void {
+    this.#turn.add({ request, authenticated, answer });
+  }
+
+  /** Runs an internal call, which skips only authentication, and returns its raw output. Rejects with ServiceError. */
+  invoke({ input, ...request }: InternalRequest): Promise<unknown> {
+    const { bound, caller } = request;
+    // CloudTrail shows the calling service instead of an address and a user agent.
+    const from = caller.invokedBy ?? bound.service.eventSource;
+    const time = this.#parts.clock.now();
+    const common = { requestId: randomUUID(), time, isInternal: true };
+    const facts = { sourceIp: from, userAgent: from, tlsVersion: NEWEST_TLS, ...request, ...common };
+    return this.#perform(new PipelineCall(facts, this.#commit), {
+      read: () => this.catchUp()?.then(() => input) ?? input,
+      encode: (output) => output,
+    });
+  }
+
+  /** Counts a request that failed before authentication, and returns its error reply. */
+  refuse(protocol: Protocol, error: ServiceError, requestId: string): Reply {
+    this.refused.add(error.code);
+    if (error.fault === 'server') this.#parts.log.error('a request failed', { requestId, error });
+    return protocol.errorReply(error);
+  }
+
+  /** Authenticates a request before its input is decoded or anything is journalled. */
+  async #answer(
+    { request, authenticated, answer }: Arrival,
+    caughtUp: Promise<void> | undefined,
+  ): Promise<void> {
+    const { head, protocol, route, requestId } = request;
+    const began = performance.now();
+    let sender: Authenticated;
+    try {
+      if (caughtUp !== undefined) await caughtUp;
+      sender = await authenticate(request);
+    } catch (thrown) {
+      const error = toServiceError(thrown, route.bound.faults);
+      if (error.fault === 'server') this.onAnswered?.(route.bound, performance.now() - began, error);
+      else this.onUnauthenticated?.(head, this.#parts.clientOf(head).sourceIp, error.code);
+      answer(this.refuse(protocol, error, requestId));
+      return;
+    }
+    const call = this.#callOf(request, sender);
+    const party = sender.caller.type === 'Operator' ? 'operator' : partyOf(call);
+    // An anonymous client's connection stays unauthenticated, so it can still be evicted.
+    if (sender.caller.type !== 'Anonymous') authenticated(call.account);
+    void asParty(party, async () => {
+      const source = new ExternalSource(request, call, this.#memory, (input) =>
+        this.#nextPage(request, sender, input),
+      );
+      let reply: Reply;
+      let failure: ServiceError | undefined;
+      try {
+        reply = await this.#perform(call, source);
+      } catch (error) {
+        failure = error as ServiceError;
+        reply = protocol.errorReply(failure);
+      }
+      source.release?.();
+      this.onAnswered?.(route.bound, performance.now() - began, failure);
+      answer(reply);
+    });
+  }
+
+  /**
+   * The steps of every call whose caller is known, in order: decode, validate, resolve, authorise, run, encode,
+   * journal. Rejects with ServiceError alone, once the failure is journalled. Each `await` lets the other calls of the
+   * same turn reach the same step, so that its code stays in the processor's caches.
+   */
+  async #perform<Answer>(call: PipelineCall, source: Source<Answer>): Promise<Answer> {
+    let answer: Answer | undefined;
+    let event: EncodedEvent;
+    try {
+      source.admit?.();
+      const waiting = yieldIfBusy();
+      if (waiting !== undefined) await waiting;
+      const reading = source.read();
+      const input = reading instanceof Promise ? await reading : reading;
+      call.bound.validate(input);
+      call.input = input;
+      const checking = this.#parts.beforeResolve?.(call);
+      if (checking !== undefined) await checking;
+      const output = await this.#retryConflicts(call, () => this.#run(call, input));
+      answer = source.encode(output);
+      event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
+    } catch (error) {
+      await discard(answer);
+      throw await this.#fail(call, error, source.protocol);
+    }
+    try {
+      await this.#append(call, event);
+      const saving = this.#parts.beforeAnswer?.(call);
+      if (saving !== undefined) await saving;
+    } catch (error) {
+      await discard(answer);
+      throw toServiceError(error, call.bound.faults);
+    }
+    return answer;
+  }
+
+  /**
+   * A client decides how long a streamed listing lasts, so each page passes the checks of a new request. Only the age of
+   * the signature is not checked again: that limits replays, and a later page is not one.
+   */
+  async #nextPage(request: Request, { signature }: Authenticated, input: Fields): Promise<unknown> {
+    await this.catchUp();
+    const call = this.#callOf(request, await authenticate(request, signature?.time));
+    call.input = input;
+    // The event of the first page stands for all.
+    call.admission = 'authorised';
+    await this.#parts.beforeResolve?.(call);
+    return this.#run(call, input);
+  }
+
+  async #run(call: PipelineCall, input: Fields): Promise<unknown> {
+    const { operation } = call.bound;
+    const { targets, resolved } = await operation.resolve(input, call);
+    // Other parties may be waiting for the rows that the call holds.
+    const waiting = call.held?.size ? undefined : yieldIfBusy();
+    if (waiting !== undefined) await waiting;
+    await this.#authorise(call, targets);
+    if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
+    recordOwners(call, targets);
+    return operation.run(input, call, resolved);
+  }
+
+  /**
+   * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are made from
+   * memory, and then there is no promise to wait for.
+   */
+  #authorise(call: PipelineCall, targets: readonly Target[], from = 0): Promise<void> | undefined {
+    if (targets.length === 0) throw new TypeError(`${call.operation} names nothing to authorise`);
+    for (const [i, target] of targets.entries()) {
+      if (i < from) continue;
+      const deciding = this.#parts.authorizer.authorize(call, target);
+      if (deciding !== undefined) return deciding.then(() => this.#authorise(call, targets, i + 1));
+    }
+    return undefined;
+  }
+
+  /** Returns whether the journal has space for the call's event. A call that has begun to run always gets its event. */
+  #admit(call: PipelineCall, admission: Admission): boolean {
+    if (call.admission === 'authorised') return true;
+    const isAdmitted = this.#parts.budget?.admit(call, admission) !== false;
+    call.admission = isAdmitted ? admission : 'throttled';
+    return isAdmitted;
+  }
+
+  /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
+  async #retryConflicts(call: PipelineCall, attempt: () => Promise<unknown>): Promise<unknown> {
+    let runs = 0;
+    const run = async (): Promise<unknown> => {
+      for (;;) {
+        if (runs++ > 0) {
+          // The conflict evicted only the rows of the commit. The other node may have changed more.
+          await this.catchUp();
+          call.restart();
+        }
+        try {
+          return await attempt();
+        } catch (error) {
+          if (!(error instanceof Waited)) throw error;
+        }
+      }
+    };
+    try {
+      return await retryConflicts(run, () => call.repeatable);
+    } finally {
+      if (call.held !== undefined) this.#queues.release(call.held);
+    }
+  }
+
+  #callOf(
+    { head, requestId, route, stream }: Request,
+    { caller, region, account, signature }: Authenticated,
+  ): PipelineCall {
+    const { sourceIp, tlsVersion } = this.#parts.clientOf(head);
+    const facts = {
+      bound: route.bound,
+      requestId,
+      time: this.#parts.clock.now(),
+      region,
+      caller,
+      account,
+      sourceIp,
+      tlsVersion,
+      userAgent: head.get('user-agent') ?? '',
+      referer: head.get('referer'),
+      replaces: head.get('x-lockholm-replaces'),
+      signature,
+      stream,
+    };
+    return new PipelineCall(facts, this.#commit);
+  }
+
+  readonly #commit = async (call: PipelineCall, change: RowsChange): Promise<EncodedEvent> => {
+    call.held ??= new Set();
+    // Another change came first, so what the call read may be out of date.
+    if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
+    const event = this.#parts.encodeEvent(eventFacts(call));
+    const { rows, ledger } = this.#parts;
+    await (ledger?.commit({ ...change, event }, atLimitOf(call.bound.service, call)) ??
+      rows.commit({ ...change, event }));
+    return event;
+  };
+
+  /** Journals a failed call unless it is throttled, and returns the error for the client. */
+  async #fail(call: PipelineCall, thrown: unknown, protocol?: Protocol): Promise<ServiceError> {
+    const error = toServiceError(thrown, call.bound.faults);
+    const { requestId, service, operation } = call;
+    if (error.fault === 'server') {
+      this.#parts.log.error('a call failed', { requestId, service, operation, error });
+    } else if (isConflict(error.cause)) {
+      this.#parts.log.warn('a call failed on write conflicts', { requestId, service, operation });
+    }
+    const code = protocol?.errorReply(error).errorCode ?? error.code;
+    const wasThrottled = call.admission === 'throttled';
+    if (wasThrottled || !this.#admit(call, 'refused')) {
+      this.throttled.add(call, code);
+      return wasThrottled ? error : tooManyEvents('refused');
+    }
+    try {
+      // A committed change took effect, so the journal must record its success.
+      await this.#append(
+        call,
+        call.committed ?? this.#parts.encodeEvent({ ...eventFacts(call, error), errorCode: code }),
+      );
+    } catch (unwritten) {
+      return toServiceError(unwritten, call.bound.faults);
+    }
+    return error;
+  }
+
+  /** Resolves when the event is durable. Rejects with ServiceError. */
+  async #append(call: PipelineCall, event: EncodedEvent): Promise<void> {
+    if (call.admission !== 'throttled') this.#parts.budget?.charge(call, call.admission, event);
+    try {
+      await this.#parts.journal.append(event);
+    } catch (error) {
+      this.#parts.log.error(UNWRITABLE, { requestId: call.requestId, error });
+      this.#waitForJournal();
+      throw toServiceError(error, call.bound.faults);
+    }
+  }
+
+  /** Marks the pipeline as unready until the journal accepts another entry. */
+  #waitForJournal(): void {
+    if (this.#unwritable !== undefined) return;
+    this.#unwritable = UNWRITABLE;
+    const stop = this.#parts.journal.subscribe(() => {
+      this.#unwritable = undefined;
+      stop();
+    });
+  }
+}
+
+function authenticate(
+  { head, protocol, route, payloadHash }: Request,
+  signedAt?: number,
+): Authenticated | Promise<Authenticated> {
+  const { authenticator = protocol.authenticator } = route;
+  return authenticator.authenticate(head, route.bound.service.name, payloadHash, signedAt);
+}
+
+/** Records the other accounts that own the call's targets. Each gets a copy of the event (server/platform/audit/event.ts). */
+function recordOwners({ account, record: { owners } }: PipelineCall, targets: readonly Target[]): void {
+  for (const { account: owner } of targets)
+    if (owner !== account && !owners.includes(owner)) owners.push(owner);
+}

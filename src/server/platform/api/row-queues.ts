@@ -1,0 +1,78 @@
+/**
+ * Locks rows within this process. Changes of a row wait for each other, so that a change which had a conflict runs again
+ * alone. Parties take turns at a row. Conflicts with other nodes are found at the commit.
+ */
+import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
+import { currentParty } from '../../../base/scheduling/party.ts';
+import type { RowRef } from '../database/contract.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+import { tooManyChanges } from './errors.ts';
+
+/** Rows that one call holds, until it releases them all. */
+export type HeldRows = Set<string>;
+
+/** A set of row locks. A caller MUST `release` its rows, even if `take` rejects. */
+export class RowQueues {
+  /** The rows that are locked, with their waiting callers once there are any. */
+  readonly #queues = new Map<string, RoundRobin<() => void> | undefined>();
+  readonly #limit: number;
+
+  /** `limit` is the maximum number of waiters of one party for one row. */
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /**
+   * Locks the rows of a change and adds them to `held`. Resolves with true if it had to wait, in which case earlier
+   * reads may be stale. Rejects with ThrottlingException if a queue is full; some rows may then remain locked.
+   */
+  async take(held: HeldRows, change: RowsChange): Promise<boolean> {
+    const wanted = rowsOf(change);
+    if (wanted.every((row) => held.has(row) || !this.#queues.has(row))) {
+      for (const row of wanted) this.#hold(held, row);
+      return false;
+    }
+    // Lock rows in sorted order, so that no two calls wait for each other (deadlock).
+    const all = [...new Set([...held, ...wanted])].sort();
+    this.release(held);
+    for (const row of all) {
+      if (this.#queues.has(row)) await this.#wait(row);
+      this.#hold(held, row);
+    }
+    return true;
+  }
+
+  release(held: HeldRows): void {
+    for (const row of held) {
+      const next = this.#queues.get(row)?.take();
+      if (next === undefined) this.#queues.delete(row);
+      else next();
+    }
+    held.clear();
+  }
+
+  #hold(held: HeldRows, row: string): void {
+    held.add(row);
+    if (!this.#queues.has(row)) this.#queues.set(row, undefined);
+  }
+
+  /** Waits until the current holder passes the row on, without releasing it in between. */
+  #wait(row: string): Promise<void> {
+    const [party, queue] = [currentParty(), this.#queues.get(row) ?? new RoundRobin<() => void>()];
+    if (queue.sizeOf(party) >= this.#limit) throw tooManyChanges();
+    this.#queues.set(row, queue);
+    return new Promise((resolve) => queue.add(party, resolve));
+  }
+}
+
+/**
+ * Version rows are not locked, because the ones that a change writes depend on the existing versions. Every change to
+ * an object includes its row in the table `object`, so that lock serialises them.
+ */
+const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
+
+function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
+  // Every change of an object expects its bucket. Locking that row would serialise all writes to the bucket.
+  const expected = expect.filter(({ table }) => table !== 'bucket');
+  return [...put, ...gone, ...expected].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
+}

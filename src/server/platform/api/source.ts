@@ -1,0 +1,74 @@
+/** Where the pipeline gets a call's input from, and what it makes of the output. */
+import type { HttpHead } from '../../../base/net/http-head.ts';
+import type { PipelineCall } from './call.ts';
+import type { CallMemory } from './call-memory.ts';
+import type { RequestBody } from './http/body-stream.ts';
+import type { Listing, Protocol, Reply, Route } from './protocol.ts';
+import type { Fields } from './services.ts';
+
+/** A request whose body was read, or arrives as a stream under a declared hash. */
+export interface Request {
+  readonly head: HttpHead;
+  readonly requestId: string;
+  readonly protocol: Protocol;
+  readonly route: Route;
+  /** The hex SHA-256 of the body, or the declared value for a streamed body. */
+  readonly payloadHash: string;
+  readonly stream?: RequestBody;
+  /** The size of a body that is in memory. */
+  readonly bodyBytes?: number;
+  /** Decodes the input. */
+  read(): Fields | Promise<Fields>;
+}
+
+export interface Source<Answer> {
+  /** Throws ServiceError if the call must not wait for its turn. */
+  admit?(): void;
+  read(): Fields | Promise<Fields>;
+  encode(output: unknown): Answer;
+  /** Absent for an internal call. */
+  readonly protocol?: Protocol;
+}
+
+/** The source of a client's call. Its body and its reply count against the memory of the caller's party. */
+export class ExternalSource implements Source<Reply> {
+  readonly protocol: Protocol;
+  /** MUST be called when the call has ended. */
+  release: (() => void) | undefined;
+  readonly #request: Request;
+  readonly #call: PipelineCall;
+  readonly #memory: CallMemory;
+  readonly #nextPage: Listing['nextPage'];
+
+  constructor(request: Request, call: PipelineCall, memory: CallMemory, nextPage: Listing['nextPage']) {
+    this.protocol = request.protocol;
+    this.#request = request;
+    this.#call = call;
+    this.#memory = memory;
+    this.#nextPage = nextPage;
+  }
+
+  admit(): void {
+    this.release = this.#memory.holdCall(this.#request.bodyBytes ?? 0);
+  }
+
+  read(): Fields | Promise<Fields> {
+    return this.#request.read();
+  }
+
+  encode(output: unknown): Reply {
+    const { route, requestId } = this.#request;
+    const { input = {}, bound } = this.#call;
+    const reply =
+      route.encodeListing?.(output, { requestId, input, nextPage: this.#nextPage }) ?? route.encode(output);
+    // A call that may have changed something must get its answer.
+    return this.#memory.holdReply(reply, this.#request, bound.operation.readOnly);
+  }
+}
+
+/** Frees the memory and the file that an answer may hold, when the answer is not sent. */
+export function discard(answer: unknown): Promise<void> | undefined {
+  const reply = answer as Reply | undefined;
+  reply?.release?.();
+  return reply?.stream?.close();
+}

@@ -1,0 +1,59 @@
+/** Shortens the events of failed calls, whose size a caller without any permission chooses. */
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { Json, JsonObject } from '../../../base/text/json.ts';
+
+/** With its salt, envelope and frames, the event of a refused call then takes at most 8 KiB. */
+const CLIPPED_MAX = 7 * 1024;
+/** Each step keeps so many characters of a string, and a 64th as many items of a list. */
+const STEPS = [2048, 512, 128, 32];
+/** No object that Lockholm defines has more members, so only a caller's maps lose some. */
+const MEMBERS_MAX = 16;
+/** Their depth is not fixed, so they may have to be omitted. */
+const FREE_FORM = ['requestParameters', 'responseElements', 'additionalEventData'];
+
+const sizeOf = (value: Json | undefined): number => Buffer.byteLength(JSON.stringify(value ?? null));
+
+/**
+ * Returns the JSON of a body within CLIPPED_MAX. The largest member is always shortened first, so that a caller cannot
+ * hide its identity or its target by padding something else. `uses` is kept whole for the counter check.
+ */
+export function clippedBody(text: string): string {
+  const size = Buffer.byteLength(text);
+  if (size <= CLIPPED_MAX) return text;
+  const whole = JSON.parse(text) as JsonObject;
+  const body: Record<string, Json> = { ...whole, clippedFrom: size };
+  const members = Object.entries(whole)
+    .filter(([name]) => name !== 'uses')
+    .map(([name, value]) => ({ name, size: sizeOf(value), forms: shorterForms(name, value) }));
+  while (sizeOf(body) > CLIPPED_MAX) {
+    const largest = members.sort((a, b) => a.size - b.size).pop();
+    if (largest === undefined) break;
+    const { done, value } = largest.forms.next();
+    if (done) continue;
+    body[largest.name] = value;
+    members.push({ ...largest, size: sizeOf(value) });
+  }
+  return canonicalJson(body);
+}
+
+function* shorterForms(name: string, value: Json): Generator<Json, undefined> {
+  for (const length of STEPS) yield shorten(value, length);
+  if (FREE_FORM.includes(name)) yield { omitted: true, size: sizeOf(value) };
+}
+
+function shorten(value: Json, length: number): Json {
+  if (typeof value === 'string') return truncate(value, length);
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value))
+    return value.slice(0, Math.ceil(length / 64)).map((item) => shorten(item, length));
+  return Object.fromEntries(
+    Object.entries(value)
+      .slice(0, MEMBERS_MAX)
+      // Readers parse the text of a statement, so it is whole or absent.
+      .filter(([name, member]) => name !== 'text' || typeof member !== 'string' || member.length <= length)
+      .map(([name, member]) => [truncate(name, length), shorten(member, length)]),
+  );
+}
+
+const truncate = (text: string, length: number): string =>
+  text.length <= length ? text : `${text.slice(0, length).toWellFormed()}…`;

@@ -1,0 +1,135 @@
+/**
+ * The interface of the journal. Formats: docs/internals/formats/journal.md.
+ *
+ * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a Merkle
+ * leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the remaining
+ * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
+ */
+import type { Caller, KeyUse, Refusal } from '../../../base/aws/call.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+
+export interface EncodedEvent {
+  readonly id: string;
+  readonly envelope: Uint8Array;
+  /** Salt (16 bytes) and body JSON. */
+  readonly body: Uint8Array;
+  /** Copies for other accounts whose resources the call used, and further parts. All are appended together. */
+  readonly copies?: readonly EncodedEvent[];
+}
+
+/** The statements that allowed a call, or why it was refused. */
+export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
+
+/** The facts of an event, from the pipeline or a background task. */
+export interface EventFacts {
+  readonly id: string;
+  readonly requestId: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  readonly type: 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
+  readonly source: string;
+  readonly name: string;
+  /** The account whose log the event is in. */
+  readonly account: string;
+  /** Other accounts, each of which gets a copy of the event. */
+  readonly owners?: readonly string[];
+  /** The id of the caller's event. It is set in that event and in each copy, which links them. */
+  readonly shared?: string | undefined;
+  readonly region: string;
+  readonly readOnly: boolean;
+  readonly caller: Caller;
+  /** The decision of the policies about the call. Absent if a fixed rule decided. */
+  readonly decision?: PolicyDecision | undefined;
+  readonly sourceIp: string;
+  readonly userAgent: string;
+  readonly resources: readonly string[];
+  readonly uses: readonly KeyUse[];
+  readonly errorCode?: string | undefined;
+  readonly errorMessage?: string;
+  readonly requestParameters: JsonObject | null;
+  readonly responseElements: JsonObject | null;
+  readonly additionalEventData: JsonObject | null;
+}
+
+/**
+ * Whether an event is the resource owner's copy of a cross-account call. Counts of calls or key uses across all
+ * accounts MUST exclude copies.
+ */
+export const isOwnerCopy = ({ id, shared }: Pick<EventFacts, 'id' | 'shared'>): boolean =>
+  shared !== undefined && shared !== id;
+
+export interface JournalEntry extends Omit<EncodedEvent, 'copies'> {
+  /** Segment's first index + record number: gapless from 0. */
+  readonly index: number;
+}
+
+/** `own`: entries whose type is not LockholmEvent may be left out. */
+export type ReadFilter = 'own';
+
+export interface Journal {
+  /**
+   * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be written.
+   */
+  append(event: EncodedEvent): Promise<void>;
+  /**
+   * Makes `size`, `lastTime` and reads include every event that any node had acknowledged before this call. Until then
+   * they may lag, even behind this node's appends. Rejects with JournalError.
+   */
+  catchUp(): Promise<void>;
+  /** Number of durable entries. */
+  readonly size: number;
+  /** Time of the last durable entry, ms since the epoch; 0 when empty. */
+  readonly lastTime: number;
+  /** Returns the durable entries from `index` on, in order. */
+  read(index: number, filter?: ReadFilter): AsyncIterable<JournalEntry>;
+  /** Calls `listener` after each successful write of this process. Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void;
+  close(): Promise<void>;
+}
+
+export interface AccountRange {
+  readonly account: string;
+  /** Indexes; `to` is exclusive. */
+  readonly from: number;
+  readonly to: number;
+  /** Inclusive, in milliseconds since the epoch. Either may be infinite. */
+  readonly since: number;
+  readonly until: number;
+  readonly newestFirst: boolean;
+}
+
+/** A read has covered its range up to and including `index`. A step without an entry only reports that progress. */
+export interface AccountStep {
+  readonly index: number;
+  readonly entry?: JournalEntry;
+}
+
+/** The journal, indexed by the `account` of its envelopes. */
+export interface AccountLog extends Pick<Journal, 'size' | 'catchUp'> {
+  /**
+   * Yields the retained entries of a range, ordered by index. It MUST include every entry below `size`, and the work
+   * between two steps MUST be bounded, so that a caller can stop and continue later. Rejects with JournalError.
+   */
+  readAccount(range: AccountRange): AsyncIterable<AccountStep>;
+}
+
+/** The interface that the server needs of the journal. */
+export interface ServerJournal extends Journal, AccountLog {
+  /** The name of the node that began the journal. */
+  readonly name: string;
+  /** Index of the oldest entry that is kept. */
+  readonly first: number;
+  /** Index of the first entry of the current segment, which retention never removes. */
+  readonly lastSegment: number;
+  /** Why the last write failed, until one succeeds. */
+  readonly failure: JournalError | undefined;
+  /** Protects the entries from `index` on against retention. */
+  keepFrom(index: number): void;
+}
+
+export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';
+/** A failure to read or write the journal. After `full`, appends succeed again once disk space is freed. */
+export class JournalError extends CodedError<JournalErrorCode> {
+  override readonly name = 'JournalError';
+}

@@ -1,0 +1,201 @@
+/** Parses the events that event.ts encodes: docs/internals/formats/journal.md, "Envelope" and "Body". */
+import { hash } from 'node:crypto';
+import type { Caller, KeyUse } from '../../../base/aws/call.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { EncodedEvent, EventFacts, JournalEntry, PolicyDecision } from './contract.ts';
+import { SALT_SIZE } from './event-buffers.ts';
+
+export interface EnvelopeUse {
+  readonly key: string;
+  readonly material: string;
+  readonly n: number;
+  readonly session: string;
+}
+
+export interface Envelope {
+  readonly account: string;
+  /** Hex SHA-256 of the body with its salt. */
+  readonly body: string;
+  readonly errorCode?: string;
+  readonly id: string;
+  readonly inBody?: readonly ('name' | 'resources' | 'uses')[];
+  readonly name: string;
+  readonly node: string;
+  readonly readOnly: boolean;
+  readonly region: string;
+  readonly requestId: string;
+  readonly resources: readonly string[];
+  /** The id of the caller's event. Set only if other accounts have copies, both in the original and in the copies. */
+  readonly shared?: string;
+  readonly source: string;
+  readonly time: string;
+  readonly type: EventFacts['type'];
+  readonly uses: readonly EnvelopeUse[];
+  readonly v: number;
+}
+
+export interface Body {
+  readonly additionalEventData?: JsonObject;
+  /** The size in bytes that the body of a failed call had before it was shortened. */
+  readonly clippedFrom?: number;
+  readonly decision?: PolicyDecision | { readonly omitted: true; readonly size: number };
+  readonly errorMessage?: string;
+  readonly eventName?: string;
+  readonly eventVersion: string;
+  readonly requestParameters?: JsonObject;
+  readonly resources?: readonly string[];
+  readonly responseElements?: JsonObject;
+  readonly sourceIPAddress: string;
+  readonly userAgent: string;
+  readonly userIdentity: JsonObject;
+  readonly uses?: readonly EnvelopeUse[];
+}
+
+const view = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+
+/** Parses an envelope without validating its members. Throws SyntaxError if it is not JSON. */
+export const parseEnvelope = (event: { readonly envelope: Uint8Array }): Envelope =>
+  JSON.parse(view(event.envelope).toString()) as Envelope;
+
+/** Tests cheaply whether an envelope may match, before it is parsed. */
+export const envelopeIncludes = (event: { readonly envelope: Uint8Array }, text: string | Buffer): boolean =>
+  view(event.envelope).includes(text);
+
+/** Parses the JSON after the salt. Returns undefined if the body was erased. */
+export function parseBody(event: { readonly body: Uint8Array }): Body | undefined {
+  if (event.body.length === 0) return undefined;
+  return JSON.parse(view(event.body).toString('utf8', SALT_SIZE)) as Body;
+}
+
+export interface ParsedEvent {
+  readonly envelope: Envelope;
+  /** Undefined if it was erased. */
+  readonly body: Body | undefined;
+}
+
+export const parseEvent = (event: Pick<EncodedEvent, 'envelope' | 'body'>): ParsedEvent => ({
+  envelope: parseEnvelope(event),
+  body: parseBody(event),
+});
+
+/** The RFC 6962 leaf hash of an envelope. */
+export const leafHash = (envelope: Uint8Array): Buffer =>
+  hash('sha256', Buffer.concat([Buffer.of(0), envelope]), 'buffer');
+
+const LEAF_PREFIX = Buffer.of(0);
+/** The same hash in latin1, which is cheaper than a Buffer. */
+export const leafText = (envelope: Uint8Array): string =>
+  hash('sha256', Buffer.concat([LEAF_PREFIX, envelope]), 'latin1');
+
+const QUOTE = 0x22;
+const ID_FIELD = Buffer.from('"id":"');
+/** Event ids contain no escapes, so the text between the quotes is the id. */
+export function eventId(envelope: Buffer): string {
+  const at = envelope.indexOf(ID_FIELD) + ID_FIELD.length;
+  return envelope.toString('latin1', at, envelope.indexOf(QUOTE, at));
+}
+
+const ACCOUNT_AT = '{"account":"'.length;
+/** Returns the account whose log an event is in, which is the first member of every envelope. */
+export function entryAccount(event: { readonly envelope: Uint8Array }): string {
+  const envelope = view(event.envelope);
+  return envelope.toString('latin1', ACCOUNT_AT, envelope.indexOf(QUOTE, ACCOUNT_AT));
+}
+
+const TIME_FIELD = Buffer.from('"time":"');
+/** Returns the time of an event in milliseconds since the epoch, without parsing the whole envelope. */
+export function entryTime(event: { readonly envelope: Uint8Array }): number {
+  const envelope = view(event.envelope);
+  const at = envelope.indexOf(TIME_FIELD) + TIME_FIELD.length;
+  return Date.parse(envelope.toString('latin1', at, envelope.indexOf(QUOTE, at)));
+}
+
+const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
+/** A search stops at every occurrence of its first byte, so it is several times faster without the quote. */
+const OWN_WORD = Buffer.from('LockholmEvent');
+/** Whether an event has the type LockholmEvent. */
+export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
+  envelopeIncludes(event, OWN_WORD) && envelopeIncludes(event, OWN_TYPE);
+
+export const ENTRY_LOST = 'EntryLost';
+const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
+/** Whether a repair has put this entry in the place of a damaged one. */
+export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
+  isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
+
+/** The facts of an entry that subscribers of the journal use. */
+export type EntryFacts = Pick<
+  EventFacts,
+  | 'id'
+  | 'requestId'
+  | 'time'
+  | 'type'
+  | 'source'
+  | 'name'
+  | 'account'
+  | 'shared'
+  | 'errorCode'
+  | 'uses'
+  | 'resources'
+  | 'additionalEventData'
+  | 'region'
+  | 'readOnly'
+> & {
+  /** Set only for an entry that was just appended. */
+  readonly caller?: Caller;
+  /** Set only for an entry that was read from storage. */
+  readonly node?: string;
+  /** These two replace `caller` for an entry that was read from disk. */
+  readonly accessKeyId?: string;
+  readonly principalId?: string;
+};
+
+/** Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed. */
+export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EntryFacts })): EntryFacts {
+  if ('facts' in entry && entry.facts !== undefined) return entry.facts;
+  const envelope = parseEnvelope(entry);
+  // Only Lockholm's own events have facts in their bodies.
+  const needsBody = envelope.inBody !== undefined || envelope.type === 'LockholmEvent';
+  const body = needsBody ? parseBody(entry) : undefined;
+  return {
+    id: envelope.id,
+    requestId: envelope.requestId,
+    time: Date.parse(envelope.time),
+    type: envelope.type,
+    source: envelope.source,
+    account: envelope.account,
+    shared: envelope.shared,
+    name: body?.eventName ?? envelope.name,
+    errorCode: envelope.errorCode,
+    uses: (body?.uses ?? envelope.uses).map(keyUse),
+    resources: body?.resources ?? envelope.resources,
+    additionalEventData: body?.additionalEventData ?? null,
+    region: envelope.region,
+    readOnly: envelope.readOnly,
+    node: envelope.node,
+    ...callerIn(entry),
+  };
+}
+
+/** The keys of a body are sorted and quotes in values are escaped, so the last match is the caller's identity. */
+const ACCESS_KEY_FIELD = Buffer.from('"userIdentity":{"accessKeyId":"');
+const PRINCIPAL_FIELD = Buffer.from('"principalId":"');
+/** Extracts the caller's ids without parsing the body, because startup reads many entries. */
+function callerIn({ body }: { readonly body: Uint8Array }): Pick<EntryFacts, 'accessKeyId' | 'principalId'> {
+  const bytes = view(body);
+  const at = bytes.lastIndexOf(ACCESS_KEY_FIELD);
+  if (at === -1) return {};
+  const textAt = (start: number): string => bytes.toString('latin1', start, bytes.indexOf(QUOTE, start));
+  return {
+    accessKeyId: textAt(at + ACCESS_KEY_FIELD.length),
+    principalId: textAt(bytes.indexOf(PRINCIPAL_FIELD, at) + PRINCIPAL_FIELD.length),
+  };
+}
+
+const keyUse = (use: EnvelopeUse): KeyUse => ({
+  keyArn: use.key,
+  materialId: use.material,
+  session: use.session,
+  counter: use.n,
+});

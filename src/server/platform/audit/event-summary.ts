@@ -1,0 +1,35 @@
+/** The members of an event by which it is listed, filtered and counted. */
+import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
+import { categoryOf } from './cloudtrail.ts';
+import type { ParsedEvent } from './entry.ts';
+
+export type EventSummary = Omit<LogEvent, 'Record'>;
+
+export function summarize({ envelope, body }: ParsedEvent): EventSummary {
+  const { accessKeyId, operatorCredential } = body?.userIdentity ?? {};
+  return {
+    EventId: envelope.id,
+    RequestId: envelope.requestId,
+    Time: Date.parse(envelope.time),
+    Account: envelope.account,
+    Region: envelope.region,
+    Source: envelope.source,
+    Name: body?.eventName ?? envelope.name,
+    Category: categoryOf(envelope),
+    ReadOnly: envelope.readOnly,
+    Resources: body?.resources ?? envelope.resources,
+    Principal: principalIn(body),
+    SourceIPAddress: body?.sourceIPAddress ?? '(erased)',
+    ...(envelope.errorCode !== undefined && { ErrorCode: envelope.errorCode }),
+    ...(typeof accessKeyId === 'string' && { AccessKeyId: accessKeyId }),
+    ...(typeof operatorCredential === 'string' && { OperatorCredential: operatorCredential }),
+  };
+}
+
+function principalIn(body: ParsedEvent['body']): string {
+  if (body === undefined) return '(erased)';
+  const { arn, accountId, principalId } = body.userIdentity;
+  if (accountId === 'ANONYMOUS_PRINCIPAL') return 'anybody';
+  // For a caller from another account, the resource owner's event has an account and an id, but no name.
+  return String(arn ?? `${accountId}:${principalId}`);
+}

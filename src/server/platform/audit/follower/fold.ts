@@ -1,0 +1,114 @@
+/** Reducers, and the values that they derive from a run of entries. */
+import type { Json } from '../../../../base/text/json.ts';
+import { isOwnerCopy, type JournalEntry } from '../contract.ts';
+import { ENTRY_LOST, type EntryFacts, entryFacts } from '../entry.ts';
+import type { Edit, KeyRange } from './pages.ts';
+
+/**
+ * Adds a value to those of a name. All names of a topic are read together. Null removes the name, but a value that
+ * follows before the next snapshot is merged with the stored one.
+ */
+export type Put<Value> = (topic: string, name: string, value: Value | null) => void;
+
+/** Derives one kind of value from the journal. It has no state, so that any node can begin at any snapshot. */
+export interface Reducer<Value extends Json = Json> {
+  /** It is part of the stored keys. */
+  readonly name: string;
+  /** Called once for each event, in order, but not for its copies in other accounts. */
+  apply(entry: JournalEntry, facts: EntryFacts, put: Put<Value>): void;
+  /** Called if entries from before `time`, in ms since the epoch, are gone, and their values may be missing. */
+  gap?(time: number, put: Put<Value>): void;
+  /** It MUST be associative, and MUST NOT change its arguments. */
+  merge(earlier: Value, later: Value): Value;
+}
+
+/** The topic comes first, so that the values of one KMS key share a page. */
+const prefixOf = ({ name }: Reducer, topic: string): string => `${topic}\n${name}\n`;
+
+/** Returns the stored keys of a topic. Each is `from`, followed by a name. */
+export function rangeOf(reducer: Reducer, topic: string): KeyRange {
+  const from = prefixOf(reducer, topic);
+  return { from, to: `${from.slice(0, -1)}\v` };
+}
+
+const merged = (reducer: Reducer, earlier: Json | undefined, later: Json): Json =>
+  later === null || earlier === null || earlier === undefined ? later : reducer.merge(earlier, later);
+
+/** The values of consecutive entries, in memory. */
+export class Fold {
+  /** The index of the next entry. */
+  next: number;
+  /** The number of names that have a value. */
+  size = 0;
+  /** Whether the last entry stands for a lost one, whose gap the next entry will end. */
+  isAfterLoss = false;
+  /** The topics of each reducer, with the values of their names. */
+  readonly #values = new Map<Reducer, Map<string, Map<string, Json>>>();
+  readonly #puts: readonly (readonly [Reducer, Put<Json>])[];
+
+  /** With `isWanted`, entries give values only to the stored keys that pass it. */
+  constructor(reducers: readonly Reducer[], next: number, isWanted?: (key: string) => boolean) {
+    this.next = next;
+    this.#puts = reducers.map((reducer) => [
+      reducer,
+      (topic, name, value) => {
+        if (isWanted?.(prefixOf(reducer, topic) + name) !== false) this.put(reducer, topic, name, value);
+      },
+    ]);
+  }
+
+  /** Applies an entry, and returns its facts. Skipped entries count as a gap. */
+  add(entry: JournalEntry): EntryFacts {
+    const facts = entryFacts(entry);
+    // The time of a lost entry is not known, but the next entry is later.
+    if (entry.index > this.next || this.isAfterLoss) this.addGap(facts.time);
+    this.isAfterLoss = facts.name === ENTRY_LOST && facts.type === 'LockholmEvent';
+    if (!isOwnerCopy(facts)) for (const [reducer, put] of this.#puts) reducer.apply(entry, facts, put);
+    this.next = entry.index + 1;
+    return facts;
+  }
+
+  addGap(time: number): void {
+    for (const [reducer] of this.#puts) reducer.gap?.(time, (...value) => this.put(reducer, ...value));
+  }
+
+  put<Value extends Json>(reducer: Reducer<Value>, topic: string, name: string, value: Value | null): void {
+    const names = this.#values.getOrInsertComputed(reducer, newMap).getOrInsertComputed(topic, newMap);
+    const earlier = names.get(name);
+    if (earlier === undefined) this.size += 1;
+    names.set(name, merged(reducer, earlier, value));
+  }
+
+  /** Adds the values of the entries that follow, and returns this. */
+  append(later: Fold): this {
+    for (const [reducer, topics] of later.#values)
+      for (const [topic, names] of topics)
+        for (const [name, value] of names) this.put(reducer, topic, name, value);
+    [this.next, this.isAfterLoss] = [later.next, later.isAfterLoss];
+    return this;
+  }
+
+  /** Returns a function that applies the values of a topic, as they are now, to earlier ones. */
+  changesOf(reducer: Reducer, topic: string): (values: Map<string, Json>) => void {
+    const names = [...(this.#values.get(reducer)?.get(topic) ?? [])];
+    return (values) => {
+      for (const [name, value] of names)
+        if (value === null) values.delete(name);
+        else values.set(name, merged(reducer, values.get(name), value));
+    };
+  }
+
+  /** Returns the edit that adds these values to the snapshot of the entries before them. */
+  toEdit(): Edit<readonly [Reducer, Json]> {
+    const changes: [string, readonly [Reducer, Json]][] = [];
+    for (const [reducer, topics] of this.#values)
+      for (const [topic, names] of topics)
+        for (const [name, value] of names) changes.push([prefixOf(reducer, topic) + name, [reducer, value]]);
+    return {
+      changes: changes.sort(([a], [b]) => (a < b ? -1 : 1)),
+      apply: (stored, [reducer, value]) => merged(reducer, stored, value) ?? undefined,
+    };
+  }
+}
+
+const newMap = <Value>() => new Map<string, Value>();

@@ -1,0 +1,86 @@
+/** The journal entries that say which state of a row is current: docs/internals/formats/fresh-rows.md. */
+import { hash } from 'node:crypto';
+import { assertDefined } from '../../../../base/ids.ts';
+import type { JsonObject } from '../../../../base/text/json.ts';
+import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
+import type { JournalEntry } from '../contract.ts';
+import { envelopeIncludes, isOwnEvent, parseBody } from '../entry.ts';
+
+export const ROWS_CHANGED = 'RowsChanged';
+const NAME_FIELD = `"name":"${ROWS_CHANGED}"`;
+
+export type RowEntry = readonly [table: string, id: string, state: string];
+
+export interface RowsChanged {
+  /** Only a single server of commit 3af76ff0 wrote this. It orders the changes. */
+  readonly sequence?: number;
+  readonly rows: readonly RowEntry[];
+}
+
+/** An event omits `additionalEventData` above 28 KiB. One row takes at most 14 KiB. */
+const MAX_BYTES = 24 * 1024;
+
+/** A huge MAC would fail the whole message to the engine. */
+const MAX_MAC_BYTES = 64;
+
+/** No table has a slash in its name, so no row has the same input. */
+const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacFacts => ({
+  table: 'log/rows',
+  id: 'change',
+  version: 1,
+  content: hash(
+    'sha256',
+    JSON.stringify([sequence, rows, ...(after || anchor ? [after, anchor] : [])]),
+    'buffer',
+  ),
+});
+
+/** Returns the `additionalEventData` of as many events as the rows need. */
+export async function splitChange(
+  authenticator: RowAuthenticator,
+  { sequence, rows }: RowsChanged,
+): Promise<readonly JsonObject[]> {
+  const parts: RowEntry[][] = [[]];
+  let room = MAX_BYTES;
+  for (const row of rows) {
+    const size = Buffer.byteLength(JSON.stringify(row)) + 1;
+    if (size > room) {
+      parts.push([]);
+      room = MAX_BYTES;
+    }
+    parts.at(-1)?.push(row);
+    room -= size;
+  }
+  const common = sequence ? { sequence } : {};
+  const changes = parts.map((part) => ({ rows: part, ...common }));
+  const macs = await authenticator.authenticate(changes.map(macFacts));
+  return parts.map((part, i) => ({
+    ...common,
+    rows: part.map((row) => [...row]),
+    mac: Buffer.from(assertDefined(macs[i], 'MAC')).toString('base64url'),
+  }));
+}
+
+export const isRowsChanged = (entry: JournalEntry): boolean =>
+  envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
+
+/** Entries of commit 3af76ff0 also have `after` and `anchor`, which matter only for their MACs. */
+export type ClaimedChange = RowsChanged & Partial<Readonly<Record<'mac' | 'after' | 'anchor', unknown>>>;
+
+/** Returns what a `RowsChanged` claims. An erased body claims nothing, and has no MAC. */
+export const claimIn = (entry: JournalEntry): ClaimedChange =>
+  (parseBody(entry)?.additionalEventData as ClaimedChange | undefined) ?? { rows: [] };
+
+/** Neither erasing a body nor appending an entry contradicts a checkpoint, so only the MAC shows it. */
+export async function authenticChanges(
+  authenticator: RowAuthenticator,
+  claims: readonly ClaimedChange[],
+): Promise<readonly RowsChanged[]> {
+  const macOf = ({ mac }: ClaimedChange) => Buffer.from(String(mac), 'base64url').subarray(0, MAX_MAC_BYTES);
+  const signed = claims.filter((claim) => typeof claim.mac === 'string' && macOf(claim).length > 0);
+  if (signed.length === 0) return [];
+  const valid = await authenticator.verify(
+    signed.map((claim) => ({ ...macFacts(claim), mac: macOf(claim) })),
+  );
+  return signed.filter((_, i) => valid[i] === true);
+}

@@ -1,0 +1,174 @@
+/** Batches, blocks and the head, and what their MACs cover: docs/internals/formats/journal-blocks.md. */
+import { hash } from 'node:crypto';
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { assertDefined } from '../../../../base/ids.ts';
+import { MIB } from '../../../../base/lru-cache.ts';
+import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
+import type { EncodedEvent } from '../contract.ts';
+import { type EntryFacts, eventId } from '../entry.ts';
+import { ENVELOPE_MAX } from '../event.ts';
+import { BODY_MAX } from '../event-body.ts';
+import { SALT_SIZE } from '../event-buffers.ts';
+
+export const BATCH_MAX = 64 * MIB;
+export const BLOCK_MAX = MIB;
+const RECORD_HEAD = 8;
+/** Setting up the compressor costs more than a smaller batch would save. */
+const COMPRESS_FROM = 8192;
+const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+
+/** The first byte of a Zstandard frame (RFC 8878, section 3.1.1). An uncompressed batch begins with 0. */
+const COMPRESSED = 0x28;
+
+/** An event that this process has encoded still has its facts. */
+export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EntryFacts };
+
+export interface BatchHeader {
+  readonly v: 1;
+  readonly writer: string;
+  readonly number: number;
+  readonly stored: number;
+  readonly open: readonly number[];
+  readonly base: number;
+}
+
+export interface BlockHeader {
+  readonly count: number;
+  readonly digest: string;
+  readonly previous: string;
+  readonly time: number;
+  readonly callsOnly?: true;
+}
+
+export interface WriterState {
+  readonly next: number;
+  readonly open: readonly number[];
+  readonly stored: number;
+  readonly size: number;
+  readonly time: number;
+}
+
+export interface Head {
+  readonly v: 1;
+  readonly id: string;
+  readonly name: string;
+  readonly first: number;
+  readonly size: number;
+  readonly last: string;
+  readonly lastTime: number;
+  readonly segment: number;
+  readonly segmentTime: number;
+  readonly writers: Readonly<Record<string, WriterState>>;
+  readonly horizon: number;
+  readonly tampered: number;
+  /** Set until the entries of a restore or a conversion are all there. */
+  readonly isImporting?: true | undefined;
+  /** The size of the journal when that was complete. */
+  readonly imported?: number;
+}
+
+export const blockFacts = (id: string, first: number, header: Uint8Array): MacFacts =>
+  macFacts('log/block', `${id}/${first}`, header);
+export const headFacts = (content: Uint8Array): MacFacts =>
+  macFacts('log/head', 'head', hash('sha256', content, 'buffer'));
+
+/** No table has a slash in its name, so no row has the same input. */
+export const macFacts = (table: string, id: string, content: Uint8Array) => ({
+  table,
+  id,
+  version: 1,
+  content,
+});
+
+export const macOf = async (authenticator: RowAuthenticator, facts: MacFacts): Promise<Uint8Array> =>
+  assertDefined((await authenticator.authenticate([facts]))[0], 'MAC');
+
+export const recordSize = ({ envelope, body }: LogRecord): number =>
+  RECORD_HEAD + envelope.length + body.length;
+
+/** Throws RangeError for an event that the journal cannot hold. */
+export function checkEventSize({ envelope, body }: LogRecord): void {
+  if (envelope.length === 0 || envelope.length > ENVELOPE_MAX)
+    throw new RangeError('an envelope has 1 to 4096 bytes');
+  if (body.length <= SALT_SIZE || body.length > BODY_MAX)
+    throw new RangeError('a body has 17 to 262144 bytes');
+}
+
+export interface DecodedBatch {
+  readonly header: BatchHeader;
+  readonly events: readonly LogRecord[];
+  /** Its size before compression. */
+  readonly bytes: number;
+}
+
+/**
+ * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws RangeError if the
+ * events do not fit.
+ *
+ * Both stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of buffers have lived
+ * that long. So they share their bytes, and these are not from Node's pool, of which a view keeps 64 KiB alive.
+ */
+export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
+  const text = JSON.stringify(header);
+  const start = 4 + text.length;
+  const size = events.reduce((sum, event) => sum + recordSize(event), start);
+  // Compression can enlarge its input a little.
+  if (size > BATCH_MAX - MIB) throw new RangeError('the events of one call have at most 63 MiB');
+  const bytes = Buffer.allocUnsafeSlow(size);
+  packRecords(events, bytes, start);
+  bytes.write(text, bytes.writeUInt32BE(text.length), 'latin1');
+  const decoded: DecodedBatch = { header, events: unpackRecords(bytes, start, events), bytes: size };
+  return { decoded, data: compresses && size >= COMPRESS_FROM ? zstdCompressSync(bytes, FASTEST) : bytes };
+}
+
+/** The MAC MUST have been verified. */
+export function decodeBatch(data: Uint8Array): DecodedBatch {
+  const bytes =
+    data[0] === COMPRESSED
+      ? zstdDecompressSync(data, { maxOutputLength: BATCH_MAX })
+      : Buffer.from(data.buffer, data.byteOffset, data.length);
+  const end = 4 + bytes.readUInt32BE(0);
+  const header = JSON.parse(bytes.toString('latin1', 4, end));
+  return { header, events: unpackRecords(bytes, end), bytes: bytes.length };
+}
+
+const scratch = Buffer.allocUnsafeSlow(BLOCK_MAX);
+
+/** Throws RangeError if the events have more than BLOCK_MAX bytes. */
+export const encodeBlock = (events: readonly LogRecord[]): Buffer =>
+  zstdCompressSync(scratch.subarray(0, packRecords(events, scratch, 0)), FASTEST);
+
+/** The digest MUST have been verified. */
+export const decodeBlock = (data: Uint8Array): LogRecord[] =>
+  unpackRecords(zstdDecompressSync(data, { maxOutputLength: BLOCK_MAX }), 0);
+
+/** Writes the events from `start` on, and returns their end. */
+function packRecords(events: readonly LogRecord[], bytes: Buffer, start: number): number {
+  let at = start;
+  for (const { envelope, body } of events) {
+    at = bytes.writeUInt32BE(body.length, bytes.writeUInt32BE(envelope.length, at));
+    bytes.set(envelope, at);
+    bytes.set(body, at + envelope.length);
+    at += envelope.length + body.length;
+  }
+  return at;
+}
+
+/** `originals` are the events that were packed, if this process still has them. */
+function unpackRecords(bytes: Buffer, start: number, originals?: readonly LogRecord[]): LogRecord[] {
+  const records: LogRecord[] = [];
+  for (let at = start; at < bytes.length; ) {
+    const bodyAt = at + RECORD_HEAD + bytes.readUInt32BE(at);
+    const end = bodyAt + bytes.readUInt32BE(at + 4);
+    const envelope = bytes.subarray(at + RECORD_HEAD, bodyAt);
+    const body = bytes.subarray(bodyAt, end);
+    const original = originals?.[records.length];
+    records.push(
+      original?.facts
+        ? { id: original.id, envelope, body, facts: original.facts }
+        : { id: eventId(envelope), envelope, body },
+    );
+    at = end;
+  }
+  return records;
+}

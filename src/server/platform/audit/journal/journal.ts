@@ -1,0 +1,315 @@
+/**
+ * The journal: docs/internals/formats/journal-blocks.md. One protocol runs over either store, and a single server is a cluster
+ * of one.
+ *
+ * An event is durable once its batch is, but has no index yet. Numbering takes the waiting batches, drops those that
+ * are forged or repeated, and appends their events as compressed blocks. The leader does that every second, and any
+ * node does when it needs to read the latest events.
+ */
+
+import { type Clock, DAY_MS } from '../../../../base/clock.ts';
+import { assertDefined } from '../../../../base/ids.ts';
+import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
+import { eventsOf, type Store } from '../../database/contract.ts';
+import type { LogAuthenticator } from '../../database/rows-contract.ts';
+import { withCommit } from '../../database/with-commit.ts';
+import {
+  type AccountRange,
+  type AccountStep,
+  type EncodedEvent,
+  type EventFacts,
+  type JournalEntry,
+  JournalError,
+  type ReadFilter,
+  type ServerJournal,
+} from '../contract.ts';
+import { isOwnEvent } from '../entry.ts';
+import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
+import { Appender, type AppendFence, journalFailure } from './appender.ts';
+import type { Head } from './format.ts';
+import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
+import { Links } from './links.ts';
+import { expireSegments, replaceLogMacs } from './maintenance.ts';
+import { numberBatches, type Tampering } from './numbering.ts';
+import { LogReader } from './reader.ts';
+import { RecentEntries } from './recent.ts';
+import type { JournalStore } from './store.ts';
+import { Writer } from './writers.ts';
+
+export interface JournalOptions {
+  readonly store: JournalStore;
+  readonly clock: Clock;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly home: EventAccount;
+  readonly fence?: AppendFence;
+}
+
+/** Numbering gives up after this many runs in which the journal does not grow. */
+const FRUITLESS_RUNS = 100;
+/** New events are refused once numbering has failed for this long. */
+const FAILING_MS = 5000;
+
+/** Until `open` it appears empty, and nothing can be appended, because both need an engine. */
+export class BlockJournal implements ServerJournal {
+  readonly #options: JournalOptions;
+  #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
+  readonly #links = new Links();
+  readonly #recent = new RecentEntries();
+  #stored: StoredHead | undefined;
+  #isClosed = false;
+  #keepFrom = 0;
+  /** When this node last found a loss that the head does not record. */
+  #ownLoss = 0;
+  /** While the head is damaged or numbering keeps failing, new events might never be numbered, so they are refused. */
+  #damage: JournalError | undefined;
+  #failingSince: number | undefined;
+
+  constructor(options: JournalOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the head. A store without a journal gets a new one, which is called `name`. Rejects with JournalError. */
+  async open(authenticator: LogAuthenticator, name: string): Promise<void> {
+    const parts = { store: this.#options.store, authenticator };
+    try {
+      await createHead(parts, { name });
+      this.#stored = await readHead(parts);
+      if (this.#head.isImporting) throw parts.store.damaged('the files that were being converted are gone');
+    } catch (error) {
+      throw journalFailure(error);
+    }
+    const head = () => this.#head;
+    this.#opened = {
+      parts,
+      reader: new LogReader({ ...parts, isKnown: this.#links.isKnown }, head),
+      appender: new Appender(parts, head, this.#options.fence),
+    };
+  }
+
+  get size(): number {
+    return this.#stored?.head.size ?? 0;
+  }
+  /** Index of the oldest entry that is kept. */
+  get first(): number {
+    return this.#stored?.head.first ?? 0;
+  }
+  /** Index of the first entry of the current segment, which retention never removes. */
+  get lastSegment(): number {
+    return this.#stored?.head.segment ?? 0;
+  }
+  get lastTime(): number {
+    return this.#stored?.head.lastTime ?? 0;
+  }
+  /** The name of the node that began the journal. It is the same on every node. */
+  get name(): string {
+    return this.#head.name;
+  }
+  /** When a part of the journal was last found to be forged or missing, in ms since the epoch; 0 if never. */
+  get tamperedAt(): number {
+    return Math.max(this.#stored?.head.tampered ?? 0, this.#ownLoss);
+  }
+  /** Why the last append failed, until one succeeds. */
+  get failure(): JournalError | undefined {
+    return this.#damage ?? this.#opened?.appender.failure;
+  }
+
+  /** This node's writer, and how many of its batches the store has acknowledged. */
+  get answered(): { readonly writer: string; readonly batches: number } {
+    const { name, stored } = this.#open.appender.writer;
+    return { writer: name, batches: stored };
+  }
+
+  /** Whether a store has every block that this node has seen. Rejects with JournalError or StoreError. */
+  async isContinuedBy(store: JournalStore): Promise<boolean> {
+    if (this.#opened === undefined) return true;
+    const { head } = await readHead({ ...this.#opened.parts, store });
+    return new Links().follow(store, this.#head, head).then(
+      () => true,
+      (error: unknown) => (error instanceof JournalError ? false : Promise.reject(error)),
+    );
+  }
+
+  /** Rejects with RangeError for an event that the format cannot hold, else with JournalError. */
+  append(event: EncodedEvent): Promise<void> {
+    try {
+      return this.#appender.append(event);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Returns a store whose commits insert their events into this journal, in the same transaction. */
+  journalCommits(store: Store): Store {
+    return withCommit(store, async (change) =>
+      eventsOf(change).length === 0 ? store.commit(change) : this.#appender.commit(store, change),
+    );
+  }
+
+  /** Resolves when all earlier appends have settled. */
+  async settled(): Promise<void> {
+    await this.#opened?.appender.settled();
+  }
+
+  subscribe(listener: () => void): () => void {
+    const { listeners } = this.#open.appender;
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  }
+
+  readonly catchUp = coalesceRuns(async () => {
+    try {
+      await this.#catchUp();
+      // The pipeline waits for a write before it is ready again, and retries follow only a failure.
+      if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
+      [this.#damage, this.#failingSince] = [undefined, undefined];
+    } catch (error) {
+      const failure = this.#noteFailure(error);
+      if (failure.code === 'corrupt') this.#damage = failure;
+      throw failure;
+    }
+  });
+
+  /** Yields entries from `index`, or from `first` if that is later. */
+  async *read(index: number, filter?: ReadFilter): AsyncGenerator<JournalEntry> {
+    for (let next = Math.max(index, this.first); next < this.size; next = this.first) {
+      try {
+        for (let run = this.#recent.from(next); run !== undefined; run = this.#recent.from(next)) {
+          for (const entry of run)
+            if (filter === undefined || (entry.facts === undefined && isOwnEvent(entry))) yield entry;
+          next += run.length;
+        }
+        for await (const entry of this.#open.reader.read(next, filter)) {
+          yield entry;
+          next = entry.index + 1;
+        }
+        return;
+      } catch (error) {
+        await this.#rethrowUnlessExpired(error, next);
+      }
+    }
+  }
+
+  async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {
+    for (let { from, to } = range; ; ) {
+      try {
+        for await (const step of this.#open.reader.readAccount({ ...range, from, to })) {
+          yield step;
+          if (range.newestFirst) to = step.index;
+          else from = step.index + 1;
+        }
+        return;
+      } catch (error) {
+        await this.#rethrowUnlessExpired(error, from);
+        from = this.first;
+      }
+    }
+  }
+
+  /** Returns an index before which all events are older than `time`. */
+  indexBefore(time: number): Promise<number> {
+    return this.#open.reader.indexBefore(time);
+  }
+
+  /** Protects the entries from `index` on against retention. Until this is called, all entries are protected. */
+  keepFrom(index: number): void {
+    this.#keepFrom = index;
+  }
+
+  /** Drops expired segments before `needed`. The time is capped at a day after the last entry. */
+  async expire(
+    retentionDays: number,
+    needed: number,
+    announce?: (first: number) => Promise<void>,
+  ): Promise<void> {
+    const { parts, reader } = this.#open;
+    await this.catchUp();
+    const before = Math.min(this.#options.clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
+    await expireSegments(parts, reader, before, Math.min(needed, this.#keepFrom), announce);
+    await this.catchUp();
+  }
+
+  /** Moves the journal to the current row key. It MUST be called before anything is appended under that key. */
+  async replaceMacs(progress: (blocks: number) => void): Promise<void> {
+    const { parts, appender } = this.#open;
+    await replaceLogMacs(parts, progress);
+    appender.writer = new Writer();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.settled();
+    await this.#options.store.close();
+  }
+
+  get #open() {
+    if (this.#opened === undefined || this.#isClosed)
+      throw new JournalError('closed', 'the audit log is closed');
+    return this.#opened;
+  }
+  get #appender(): Appender {
+    if (this.#damage !== undefined) throw this.#damage;
+    return this.#open.appender;
+  }
+  get #head(): Head {
+    return assertDefined(this.#stored, 'head of the audit log').head;
+  }
+
+  /** Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under load. */
+  async #catchUp(): Promise<void> {
+    const { parts, appender } = this.#open;
+    const { clock } = this.#options;
+    const { name, acknowledged, isIdle } = appender.writer;
+    let newest: bigint | undefined;
+    this.#recent.evict();
+    for (let fruitless = 0; ; ) {
+      const { waiting, ...stored } = await readHead(parts, this.#stored);
+      fruitless = stored.head.size > this.size ? 0 : fruitless + 1;
+      await this.#accept(stored);
+      newest ??= waiting?.[1];
+      if (waiting === undefined || newest === undefined || waiting[0] > newest) break;
+      if (fruitless > FRUITLESS_RUNS)
+        throw new JournalError('unavailable', 'The audit log has too many batches that are not authentic.');
+      const run = { range: [waiting[0], newest] as const, now: clock.now(), own: appender.own };
+      const numbered = await numberBatches(parts, stored, { ...run, alarm: this.#alarm }).catch(
+        this.#numberingFailed,
+      );
+      if (numbered === undefined || numbered.events.length === 0) continue;
+      await this.#accept(numbered.stored);
+      if (numbered.hasOwnBatch) this.#recent.add(stored.head.size, numbered.events);
+      fruitless = 0;
+    }
+    // If all batches of this node are removed, no successor reveals it to another node.
+    if (!isIdle && (this.#head.writers[name]?.next ?? 0) <= acknowledged) this.#ownLoss = clock.now();
+  }
+
+  readonly #numberingFailed = (error: unknown): never => {
+    this.#failingSince ??= performance.now();
+    if (performance.now() - this.#failingSince >= FAILING_MS) this.#damage = journalFailure(error);
+    throw error;
+  };
+
+  async #accept(stored: StoredHead): Promise<void> {
+    await this.#links.follow(this.#options.store, this.#head, stored.head);
+    this.#stored = stored;
+  }
+
+  readonly #alarm = (found: Tampering): EncodedEvent => {
+    const { encodeEvent, home, clock } = this.#options;
+    return encodeEvent(lockholmEvent(JOURNAL_TAMPERED, home, clock.now(), { ...found }));
+  };
+
+  /** The leader's retention may have removed a segment since this node read the head. */
+  async #rethrowUnlessExpired(error: unknown, index: number): Promise<void> {
+    if (error instanceof JournalError && error.code === 'corrupt') {
+      await this.catchUp();
+      if (index < this.first) return;
+    }
+    throw this.#noteFailure(error);
+  }
+
+  #noteFailure(error: unknown): JournalError {
+    const failure = journalFailure(error);
+    if (failure.code === 'corrupt') this.#ownLoss = this.#options.clock.now();
+    return failure;
+  }
+}

@@ -1,0 +1,259 @@
+/**
+ * The blocks of the local store, in one append-only file for each segment: docs/internals/formats/journal-local.md, "Segments".
+ * A closed segment also has an index, which repeats the description of each block. It is only a cache.
+ */
+import { constants } from 'node:fs';
+import { open, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { replaceFileDurably, syncFolder, writeWhole } from '../../../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../../../base/files/missing-files.ts';
+import { TaskQueue } from '../../../../../base/scheduling/task-queue.ts';
+import { type AccountRange, JournalError } from '../../contract.ts';
+import type { Head } from '../format.ts';
+import {
+  type AccountTimes,
+  BLOCK_PAGE,
+  type BlockRow,
+  type BlockSource,
+  type HeaderRow,
+  type NewBlock,
+} from '../store.ts';
+import { encodeFrame, findFrames, toBase64 } from './frames.ts';
+
+/** The indexes of this many segments stay in memory. */
+const CACHED = 4;
+const FILE_NAME = /^([0-9]{12})\.blocks$/;
+
+export interface BlockMeta {
+  readonly first: number;
+  readonly header: string;
+  /** It is empty for placeholders. */
+  readonly mac: string;
+  readonly bytes: number;
+  readonly accounts: readonly AccountTimes[];
+}
+
+/** A block's data has `size` bytes, and ends at the offset `end` of its file. */
+export interface BlockPlace extends BlockMeta {
+  readonly size: number;
+  readonly end: number;
+}
+
+export const blocksPath = (folder: string, segment: number, kind: 'blocks' | 'index' = 'blocks'): string =>
+  join(folder, `${String(segment).padStart(12, '0')}.${kind}`);
+
+/** Returns the first index of each segment that has a file in `names`, in order. */
+export const segmentsIn = (names: readonly string[]): readonly number[] =>
+  names.flatMap((name) => FILE_NAME.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
+
+export const metaOf = ({ first, header, mac, bytes, accounts }: NewBlock): BlockMeta => ({
+  first,
+  header: header.toString(),
+  mac: toBase64(mac),
+  bytes,
+  accounts,
+});
+
+/** Returns the index after a block's last entry. */
+export const endOf = ({ first, header }: BlockMeta): number => first + JSON.parse(header).count;
+
+/** Returns the places that the index of a segment lists, or undefined if it is missing or damaged. */
+export async function readIndex(folder: string, segment: number): Promise<BlockPlace[] | undefined> {
+  const bytes = await readFile(blocksPath(folder, segment, 'index')).catch(() => Buffer.alloc(0));
+  const [frame] = findFrames<{ blocks: BlockPlace[] }>(bytes);
+  return frame?.meta.blocks[0]?.first === segment ? frame.meta.blocks : undefined;
+}
+
+/** Replaces the file of a segment atomically. */
+export async function replaceSegment(folder: string, segment: number, bytes: Buffer): Promise<void> {
+  await rm(blocksPath(folder, segment, 'index'), { force: true });
+  await syncFolder(folder);
+  await replaceFileDurably(blocksPath(folder, segment), bytes, 0o600);
+}
+
+export class SegmentFiles implements BlockSource {
+  readonly #folder: string;
+  readonly #head: () => Pick<Head, 'segment' | 'size'>;
+  readonly #isWriter: boolean;
+  readonly #loading = new TaskQueue();
+  /** The most recently used segment is last. `size` is that of the journal up to which its places are known. */
+  readonly #cache = new Map<number, { readonly places: BlockPlace[]; size: number }>();
+
+  /** Blocks beyond `head` are ignored, because their extension has not finished, and may never. */
+  constructor(folder: string, head: () => Pick<Head, 'segment' | 'size'>, isWriter: boolean) {
+    [this.#folder, this.#head, this.#isWriter] = [folder, head, isWriter];
+  }
+
+  async segments() {
+    const { segment } = this.#head();
+    return segmentsIn(await readdir(this.#folder)).filter((first) => first <= segment);
+  }
+
+  async blocksFrom(segment: number, index: number) {
+    const places = await this.places(segment);
+    const from = places.findLastIndex(({ first }) => first <= index);
+    const page = from === -1 ? [] : places.slice(from, from + BLOCK_PAGE.blocks);
+    const limit = (page[0]?.end ?? 0) + BLOCK_PAGE.bytes;
+    return this.#read(
+      segment,
+      page.filter(({ end }) => end <= limit),
+    );
+  }
+
+  async blocksAt(segment: number, firsts: readonly number[]) {
+    const places = (await this.places(segment)).filter(({ first }) => firsts.includes(first));
+    const span = (places.at(-1)?.end ?? 0) - (places[0]?.end ?? 0);
+    if (span <= BLOCK_PAGE.bytes) return this.#read(segment, places);
+    return (await Array.fromAsync(places, (place) => this.#read(segment, [place]))).flat();
+  }
+
+  async headerAt(segment: number, index: number) {
+    const place = (await this.places(segment)).findLast(({ first }) => first <= index);
+    return place && this.headerOf(place);
+  }
+
+  /** A block that is missing is named too, because it may have had events of the range. */
+  async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
+    const places = await this.places(segment);
+    const firsts: number[] = [];
+    let next = from;
+    const start = places.findLastIndex(({ first }) => first <= from);
+    for (const place of places.slice(Math.max(start, 0))) {
+      if (place.first >= to) break;
+      if (place.first > next) firsts.push(next);
+      const times = place.accounts.find(([name]) => name === account);
+      if (times !== undefined && times[2] >= since && times[1] <= until) firsts.push(place.first);
+      next = Math.max(from, endOf(place));
+    }
+    if (next < to) firsts.push(next);
+    return { firsts: newestFirst ? firsts.reverse() : firsts };
+  }
+
+  damaged(what: string, segment?: number): JournalError {
+    const place = segment === undefined ? this.#folder : blocksPath(this.#folder, segment);
+    return new JournalError(
+      'corrupt',
+      `The audit log is damaged: ${place}: ${what}. Nothing was changed. Stop the server and run lockholm audit repair, ` +
+        'which can take the damaged entries from a backup. To continue without any events, replace the folder journal/ with an empty one, and keep it.',
+    );
+  }
+
+  /** A repair never puts placeholders into the last segment, whose entries a start depends on. */
+  headerOf({ first, header, mac }: BlockMeta): HeaderRow {
+    const isLost = mac === '' && first < this.#head().segment;
+    return { first, header: Buffer.from(header), mac: Buffer.from(mac, 'base64'), isLost };
+  }
+
+  /** Returns the intact blocks of a segment, in order. */
+  places(segment: number): Promise<readonly BlockPlace[]> {
+    return this.#loading.run(async () => {
+      const { segment: last, size } = this.#head();
+      const known = this.#cache.get(segment) ?? (await this.#loadIndex(segment));
+      if (known.size < (segment === last ? size : Infinity)) {
+        await this.#scan(segment, known.places, size);
+        known.size = segment === last ? size : Infinity;
+        if (segment < last) await this.#writeIndex(segment, known.places);
+      }
+      this.#cache.delete(segment);
+      this.#cache.set(segment, known);
+      const [oldest] = this.#cache.keys().filter((first) => first !== last);
+      if (this.#cache.size > CACHED && oldest !== undefined) this.#cache.delete(oldest);
+      return known.places;
+    });
+  }
+
+  /**
+   * Writes blocks durably after the last one that the head includes, and cuts off whatever followed it. Returns a
+   * function that MUST be called in the turn in which the head begins to include them.
+   */
+  async append(segment: number, blocks: readonly NewBlock[]): Promise<() => void> {
+    const isNew = blocks[0]?.first === segment;
+    const before = isNew ? [] : await this.places(segment);
+    const start = before.at(-1)?.end ?? 0;
+    let end = start;
+    const frames = blocks.map((block) => {
+      const meta = metaOf(block);
+      const frame = encodeFrame(meta, block.data);
+      end += frame.length;
+      return { frame, place: { ...meta, size: block.data.length, end } };
+    });
+    const flags = constants.O_WRONLY | (isNew ? constants.O_CREAT : 0);
+    await using file = await open(blocksPath(this.#folder, segment), flags, 0o600);
+    await writeWhole(file, Buffer.concat(frames.map(({ frame }) => frame)), start);
+    await file.truncate(end);
+    await file.datasync();
+    if (isNew) await syncFolder(this.#folder);
+    const places = [...before, ...frames.map(({ place }) => place)];
+    return () => this.#cache.set(segment, { places, size: this.#head().size });
+  }
+
+  async replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void> {
+    const macs = new Map(blocks.map(({ first, mac }) => [first, toBase64(mac)]));
+    const bytes = await readFile(blocksPath(this.#folder, segment));
+    const { size } = this.#head();
+    const last = (await this.segments()).find((first) => first > segment) ?? size;
+    let next = segment;
+    // All MACs have one size, so every frame keeps its place.
+    for (const { meta, data, end } of findFrames<BlockMeta>(bytes).toArray()) {
+      if (meta.first !== next || next >= last) continue;
+      next = endOf(meta);
+      const frame = encodeFrame({ ...meta, mac: macs.get(meta.first) ?? meta.mac }, data);
+      frame.copy(bytes, end - frame.length);
+    }
+    if (next < last) throw this.damaged(`entry ${next} is missing`, segment);
+    await this.#loading.run(async () => {
+      await replaceSegment(this.#folder, segment, bytes);
+      this.#cache.delete(segment);
+    });
+  }
+
+  async remove(segment: number): Promise<void> {
+    for (const kind of ['index', 'blocks'] as const)
+      await rm(blocksPath(this.#folder, segment, kind), { force: true });
+    this.#cache.delete(segment);
+    await syncFolder(this.#folder);
+  }
+
+  async #loadIndex(segment: number) {
+    const places = segment < this.#head().segment ? await readIndex(this.#folder, segment) : undefined;
+    return places ? { places, size: Infinity } : { places: [], size: segment };
+  }
+
+  /** The next read scans the segment again if this fails. */
+  async #writeIndex(segment: number, blocks: readonly BlockPlace[]): Promise<void> {
+    const last = blocks.at(-1);
+    if (!this.#isWriter || last === undefined) return;
+    // An index of a damaged segment would hide its blocks after a good copy has been put back.
+    const next = (await this.segments()).find((first) => first > segment);
+    if (!blocks.every((block, i) => endOf(block) === (blocks[i + 1]?.first ?? next))) return;
+    const path = blocksPath(this.#folder, segment, 'index');
+    await replaceFileDurably(path, encodeFrame({ blocks }, Buffer.alloc(0)), 0o600).catch(() => undefined);
+  }
+
+  /** Adds the blocks that follow `places` in the file and begin before the index `size`. */
+  async #scan(segment: number, places: BlockPlace[], size: number): Promise<void> {
+    const start = places.at(-1)?.end ?? 0;
+    for (const { meta, data, end } of findFrames<BlockMeta>(await this.#readBytes(segment, start)))
+      if (meta.first < size) places.push({ ...meta, size: data.length, end: start + end });
+  }
+
+  /** The places MUST be consecutive. */
+  async #read(segment: number, places: readonly BlockPlace[]): Promise<BlockRow[]> {
+    const [first] = places;
+    if (first === undefined) return [];
+    const start = first.end - first.size;
+    const bytes = await this.#readBytes(segment, start, places.at(-1)?.end);
+    return places.map((place) => ({
+      ...this.headerOf(place),
+      data: bytes.subarray(place.end - place.size - start, place.end - start),
+    }));
+  }
+
+  /** Returns fewer bytes if the file is shorter, and none if it is missing. */
+  async #readBytes(segment: number, start: number, end = Infinity): Promise<Buffer> {
+    await using file = await open(blocksPath(this.#folder, segment)).catch(ignoreMissing);
+    if (file === undefined) return Buffer.alloc(0);
+    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(end, (await file.stat()).size) - start));
+    return bytes.subarray(0, (await file.read(bytes, 0, bytes.length, start)).bytesRead);
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * The spool makes the batches of calls durable until they are numbered: docs/internals/formats/journal-local.md, "Spool".
+ *
+ * A call waits for one write to one file. The batch also stays in memory, so only a start reads the spool. Two files
+ * take turns, and each is overwritten from its beginning once all its batches are numbered. Such a write changes no
+ * metadata of the file system, which makes it fast. Frames that are left from an earlier turn have old ids.
+ */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { syncFile, syncFolder } from '../../../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../../../base/files/missing-files.ts';
+import { MIB } from '../../../../../base/lru-cache.ts';
+import type { LogBatch } from '../../../database/contract.ts';
+import { JournalError } from '../../contract.ts';
+import type { WaitingBatch } from '../store.ts';
+import { encodeFrame, findFrames, toBase64 } from './frames.ts';
+import { PreallocatedFile } from './preallocated-file.ts';
+
+const NAMES = ['spool-a', 'spool-b'] as const;
+/** The files change turns after this many bytes. */
+const TURN_BYTES = MIB;
+/** Calls are refused while a file has this much that is not numbered, because it is in memory too. */
+const MAX_BYTES = 256 * MIB;
+/** A batch of this size has the events of one or two calls. */
+const LONE_BYTES = 3072;
+
+interface SpoolFile {
+  readonly file: PreallocatedFile;
+  /** The end and the id of its last batch. */
+  end: number;
+  last: bigint;
+}
+
+async function readSpoolFile(path: string, numbered: bigint) {
+  const bytes = (await readFile(path).catch(ignoreMissing)) ?? Buffer.alloc(0);
+  return findFrames<{ id: string; mac: string }>(bytes)
+    .map(({ meta, data, end }) => ({ id: BigInt(meta.id), mac: Buffer.from(meta.mac, 'base64'), data, end }))
+    .filter(({ id }) => id > numbered)
+    .toArray();
+}
+
+export const byId = (a: WaitingBatch, b: WaitingBatch): number => Number(a.id - b.id);
+
+/** Returns the batches after the id `numbered`, in order. Numbering notices if an earlier one is missing. */
+export async function readSpool(folder: string, numbered: bigint): Promise<readonly WaitingBatch[]> {
+  const files = await Promise.all(NAMES.map((name) => readSpoolFile(join(folder, name), numbered)));
+  return files.flat().sort(byId);
+}
+
+export class Spool {
+  /** The durable batches that are not numbered yet, in order. */
+  waiting: WaitingBatch[];
+  #current: SpoolFile;
+  #other: SpoolFile;
+
+  private constructor(current: SpoolFile, other: SpoolFile, waiting: WaitingBatch[]) {
+    [this.#current, this.#other, this.waiting] = [current, other, waiting];
+  }
+
+  static async open(folder: string, numbered: bigint): Promise<Spool> {
+    const waiting: WaitingBatch[] = [];
+    const open = async (name: string): Promise<SpoolFile> => {
+      const found = await readSpoolFile(join(folder, name), numbered);
+      for (const batch of found) waiting.push(batch);
+      const { end = 0, id: last = 0n } = found.at(-1) ?? {};
+      const file = await PreallocatedFile.open(join(folder, name));
+      // The last write of a killed server must not become durable after later batches.
+      await syncFile(join(folder, name));
+      return { file, end, last };
+    };
+    const [a, b] = [await open(NAMES[0]), await open(NAMES[1])];
+    await syncFolder(folder);
+    waiting.sort(byId);
+    return a.last >= b.last ? new Spool(a, b, waiting) : new Spool(b, a, waiting);
+  }
+
+  /** Resolves when the batch is durable. Calls MUST NOT overlap. The next batch overwrites one that has failed. */
+  async append(id: bigint, { data, mac }: LogBatch): Promise<void> {
+    if (this.#current.end >= TURN_BYTES && this.#isNumbered(this.#other)) {
+      [this.#current, this.#other] = [this.#other, this.#current];
+      this.#current.end = 0;
+    }
+    const current = this.#current;
+    if (current.end >= MAX_BYTES)
+      throw new JournalError('unavailable', 'The audit log has too many events that are not numbered.');
+    const frame = encodeFrame({ id: String(id), mac: toBase64(mac) }, data);
+    await current.file.write(frame, current.end, data.length <= LONE_BYTES);
+    current.end += frame.length;
+    current.last = id;
+    current.file.preallocate(current.end);
+    this.waiting.push({ id, data, mac });
+  }
+
+  /** Forgets the batches up to an id. The head that includes them MUST be durable. */
+  release(numbered: bigint): void {
+    this.waiting = this.waiting.filter(({ id }) => id > numbered);
+  }
+
+  async close(): Promise<void> {
+    for (const each of [this.#current, this.#other]) {
+      if (this.#isNumbered(each)) await each.file.truncate(0).catch(() => undefined);
+      await each.file.close();
+    }
+  }
+
+  #isNumbered({ last }: SpoolFile): boolean {
+    return this.waiting[0] === undefined || this.waiting[0].id > last;
+  }
+}

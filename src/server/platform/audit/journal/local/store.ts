@@ -1,0 +1,291 @@
+/**
+ * The journal's store in a data folder: docs/internals/formats/journal-local.md.
+ *
+ * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's transaction. That of
+ * any other call is in the spool. Both get their ids from one counter, so numbering can merge them in the order in which
+ * they were sent. A writer of the database chooses ids too, so an id that leaves this store also names its place.
+ * An extension writes its blocks, and then replaces the head file, which is its commit point. Batches are deleted
+ * afterwards. If a kill comes between, numbering finds them again, and drops them as repeats.
+ *
+ * The head is not in SQLite, because a database that is put back must not take the journal back with it.
+ */
+
+import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { replaceFileDurably, syncFolder } from '../../../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../../../base/files/missing-files.ts';
+import { assertDefined } from '../../../../../base/ids.ts';
+import { MIB } from '../../../../../base/lru-cache.ts';
+import { TaskQueue } from '../../../../../base/scheduling/task-queue.ts';
+import type { LogBatch } from '../../../database/contract.ts';
+import type { SqliteStore } from '../../../database/sqlite/store.ts';
+import type { Head } from '../format.ts';
+import {
+  BATCH_PAGE_BYTES,
+  type BatchRange,
+  type BlockSource,
+  type HeaderRow,
+  type HeadRow,
+  type JournalCut,
+  type JournalStore,
+  type StoreExtension,
+  type WaitingBatch,
+} from '../store.ts';
+import { type BatchTable, CommittedBatches } from './commits.ts';
+import { encodeFrame, findFrames, toBase64 } from './frames.ts';
+import { endOf, SegmentFiles, segmentsIn } from './segments.ts';
+import { byId, Spool } from './spool.ts';
+
+const SEGMENT_BYTES = 256 * MIB;
+/** This bounds the index of a segment, which is in memory. */
+const SEGMENT_BLOCKS = 8192;
+/** A row whose id is this far ahead of the spool's is forged, and must not exhaust the counter. */
+const MAX_LEAD = 2n ** 32n;
+const EVIDENCE_BYTES = 64 * MIB;
+
+/** The content of the head file. `spooled` is the id of the last batch of the spool that the head includes. */
+export interface HeadFile extends HeadRow {
+  readonly head: Head;
+  readonly spooled: bigint;
+}
+
+const headPath = (folder: string): string => join(folder, 'head');
+
+/** Returns the unverified head, or undefined if there is none. Rejects with JournalError if it is damaged. */
+export async function readHeadFile(folder: string, files: Pick<BlockSource, 'damaged'>) {
+  const bytes = await readFile(headPath(folder)).catch(ignoreMissing);
+  if (bytes === undefined) return undefined;
+  const [frame] = findFrames<{ mac: string; spooled: string }>(bytes);
+  if (frame === undefined) throw files.damaged('its head does not match its checksum');
+  const { meta, data: content } = frame;
+  return headFile({ content, mac: Buffer.from(meta.mac, 'base64') }, BigInt(meta.spooled));
+}
+
+const headFile = ({ content, mac }: HeadRow, spooled: bigint): HeadFile => ({
+  content,
+  mac,
+  spooled,
+  head: JSON.parse(content.toString()),
+});
+
+const rangeOf = (ids: readonly bigint[]): { readonly waiting?: BatchRange } =>
+  ids.length === 0
+    ? {}
+    : { waiting: [ids.reduce((a, b) => (a < b ? a : b)), ids.reduce((a, b) => (a > b ? a : b))] };
+
+/** The lowest bit of an id outside this store is 1 for a commit, and 0 for the spool. */
+const ofCommit = (id: bigint): bigint => 2n * id + 1n;
+const ofSpool = (id: bigint): bigint => 2n * id;
+const idsWith = (bit: bigint, ids: readonly bigint[]) =>
+  ids.filter((id) => (id & 1n) === bit).map((id) => id >> 1n);
+
+const merge = (committed: readonly WaitingBatch[], spooled: readonly WaitingBatch[]): WaitingBatch[] =>
+  [
+    ...committed.map((batch) => ({ ...batch, id: ofCommit(batch.id) })),
+    ...spooled.map((batch) => ({ ...batch, id: ofSpool(batch.id) })),
+  ].sort(byId);
+
+type Database = BatchTable & Pick<SqliteStore, 'cut'>;
+
+/**
+ * Opens the store in `folder`. A segment is closed when its events have `segmentBytes` before compression. Rejects with
+ * JournalError `corrupt` if its end is damaged. The caller MUST hold the data folder's lock.
+ */
+export async function openLocalStore(
+  folder: string,
+  database: Database,
+  segmentBytes = SEGMENT_BYTES,
+): Promise<JournalStore> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const store = new LocalStore(folder, database, segmentBytes);
+  await store.open();
+  return store;
+}
+
+class LocalStore implements JournalStore {
+  readonly compressesBatches = false;
+  isSegmentFull = false;
+  readonly #folder: string;
+  readonly #database: Database;
+  readonly #segmentBytes: number;
+  readonly #files: SegmentFiles;
+  readonly #committed: CommittedBatches;
+  readonly #writes = new TaskQueue();
+  #opened: Spool | undefined;
+  #head: HeadFile | undefined;
+  #lastId = 0n;
+  /** Whether an extension may have left files that the head does not include. */
+  #isDirty = true;
+
+  constructor(folder: string, database: Database, segmentBytes: number) {
+    [this.#folder, this.#database, this.#segmentBytes] = [folder, database, segmentBytes];
+    this.#committed = new CommittedBatches(database);
+    this.#files = new SegmentFiles(folder, () => this.#head?.head ?? { segment: 0, size: 0 }, true);
+  }
+
+  async open(): Promise<void> {
+    this.#head = await readHeadFile(this.#folder, this);
+    const names = await readdir(this.#folder);
+    await this.#checkSegments(segmentsIn(names));
+    for (const name of names) if (name.endsWith('.new')) await rm(join(this.#folder, name));
+    // A killed server may have left a head that is not durable yet, and the spool is about to drop what it includes.
+    await syncFolder(this.#folder);
+    const spooled = this.#head?.spooled ?? 0n;
+    const committed = await this.#committed.ids();
+    this.#opened = await Spool.open(this.#folder, spooled);
+    this.#lastId = this.#spool.waiting.at(-1)?.id ?? spooled;
+    const limit = this.#lastId + MAX_LEAD;
+    for (const id of committed) if (id > this.#lastId && id < limit) this.#lastId = id;
+  }
+
+  readonly segments: BlockSource['segments'] = () => this.#files.segments();
+  readonly blocksFrom: BlockSource['blocksFrom'] = (segment, index) => this.#files.blocksFrom(segment, index);
+  readonly blocksAt: BlockSource['blocksAt'] = (...args) => this.#files.blocksAt(...args);
+  readonly headerAt: BlockSource['headerAt'] = (...args) => this.#files.headerAt(...args);
+  readonly findBlocks: BlockSource['findBlocks'] = (...args) => this.#files.findBlocks(...args);
+  readonly damaged: BlockSource['damaged'] = (...args) => this.#files.damaged(...args);
+
+  async readHead() {
+    const committed = (await this.#committed.ids()).map(ofCommit);
+    return (
+      this.#head && {
+        ...this.#head,
+        ...rangeOf([...committed, ...this.#spool.waiting.map(({ id }) => ofSpool(id))]),
+      }
+    );
+  }
+
+  /** Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it was sent. */
+  async readBatches([, newest]: BatchRange) {
+    const [ids, spooled] = [await this.#committed.ids(), [...this.#spool.waiting]];
+    const { batches, next } = await this.#committed.read(ids.filter((id) => ofCommit(id) <= newest));
+    const last = next === undefined ? newest : ofCommit(next) - 1n;
+    let bytes = 0;
+    return merge(batches, spooled).filter(({ id, data }) => {
+      bytes += data.length;
+      return id <= last && bytes - data.length < Math.min(BATCH_PAGE_BYTES, this.#segmentBytes);
+    });
+  }
+
+  createHead(head: HeadRow): Promise<void> {
+    return this.#writes.run(async () => {
+      if (this.#head === undefined) this.#head = await this.#writeHead(headFile(head, 0n));
+    });
+  }
+
+  /** One server has the folder, so no other needs to be fenced. */
+  append(batch: LogBatch): Promise<void> {
+    return this.#spool.append(++this.#lastId, batch);
+  }
+
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    return this.#committed.commit({ ...batch, id: ++this.#lastId }, send);
+  }
+
+  extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension): Promise<boolean> {
+    return this.#writes.run(async () => {
+      const before = assertDefined(this.#head, 'head of the audit log');
+      if (Buffer.compare(oldMac, before.mac) !== 0) return false;
+      if (this.#isDirty) await this.#rollBack(before);
+      this.#isDirty = true;
+      await this.#keepEvidence(refused);
+      const publish = blocks.length > 0 ? await this.#files.append(segment, blocks) : undefined;
+      const spooled = idsWith(0n, taken).at(-1) ?? before.spooled;
+      this.#head = await this.#writeHead(headFile(head, spooled));
+      this.#isDirty = false;
+      publish?.();
+      this.#spool.release(spooled);
+      this.#committed.drop(idsWith(1n, taken));
+      // Loading a segment that has just been closed writes its index.
+      if (segment !== before.head.segment) await this.#files.places(before.head.segment);
+      await this.#measure(segment);
+      return true;
+    });
+  }
+
+  async headersAfter(segment: number, after: number, limit: number) {
+    const places = (await this.#files.places(segment)).filter(({ first }) => first > after);
+    return places.slice(0, limit).map((place) => this.#files.headerOf(place));
+  }
+
+  replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void> {
+    return this.#writes.run(() => this.#files.replaceMacs(segment, blocks));
+  }
+
+  dropSegment(segment: number): Promise<void> {
+    return this.#files.remove(segment);
+  }
+
+  /** The cut sees exactly the commits and deletions that were sent before this turn, so it fits this head. */
+  async cut(): Promise<JournalCut> {
+    const [head, spooled] = [this.#head, [...this.#spool.waiting]];
+    const rows = await this.#database.cut();
+    const batches = merge(rows.batches, spooled);
+    const { segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged } = this;
+    return {
+      rows,
+      journal: {
+        ...{ segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged },
+        readHead: async () => head && { ...head, ...rangeOf(batches.map(({ id }) => id)) },
+        readBatches: async ([oldest]) => batches.filter(({ id }) => id >= oldest),
+      },
+    };
+  }
+
+  close(): Promise<void> {
+    return this.#writes.run(() => this.#spool.close());
+  }
+
+  get #spool(): Spool {
+    return assertDefined(this.#opened, 'spool');
+  }
+
+  /** Throws unless the segments from the head's first to its last exist, and the last has all its blocks. */
+  async #checkSegments(segments: readonly number[]): Promise<void> {
+    if (this.#head === undefined) {
+      if (segments.length > 0) throw this.damaged('its head is missing');
+      return;
+    }
+    const { first, segment, size } = this.#head.head;
+    // An unfinished extension can have begun one segment.
+    if (segments.some((each) => each > segment && each !== size))
+      throw this.damaged('its head is older than its segments');
+    if (size === first) return;
+    if (!segments.includes(first)) throw this.damaged('the file is missing', first);
+    let next = segment;
+    for (const place of await this.#files.places(segment)) if (place.first === next) next = endOf(place);
+    if (next !== size) throw this.damaged(`entry ${next} is missing`, segment);
+    await this.#measure(segment);
+  }
+
+  async #measure(segment: number): Promise<void> {
+    const places = await this.#files.places(segment);
+    const bytes = places.reduce((sum, place) => sum + place.bytes, 0);
+    this.isSegmentFull = bytes >= this.#segmentBytes || places.length >= SEGMENT_BLOCKS;
+  }
+
+  /** Removes the blocks of an unfinished extension. It may have replaced the head file too, so that comes first. */
+  async #rollBack(head: HeadFile): Promise<void> {
+    await this.#writeHead(head);
+    const { segment, size } = head.head;
+    await this.#files.remove(size);
+    if (size > segment) await this.#files.append(segment, []);
+  }
+
+  async #writeHead(head: HeadFile): Promise<HeadFile> {
+    const meta = { mac: toBase64(head.mac), spooled: String(head.spooled) };
+    await replaceFileDurably(headPath(this.#folder), encodeFrame(meta, head.content), 0o600);
+    return head;
+  }
+
+  async #keepEvidence(refused: readonly bigint[]): Promise<void> {
+    if (refused.length === 0) return;
+    const path = join(this.#folder, 'refused');
+    if (((await stat(path).catch(ignoreMissing))?.size ?? 0) >= EVIDENCE_BYTES) return;
+    const { batches } = await this.#committed.read(idsWith(1n, refused));
+    const frames = merge(batches, this.#spool.waiting)
+      .filter(({ id }) => refused.includes(id))
+      .map(({ id, data, mac }) => encodeFrame({ id: String(id >> 1n), mac: toBase64(mac) }, data));
+    await appendFile(path, Buffer.concat(frames), { mode: 0o600, flush: true });
+  }
+}

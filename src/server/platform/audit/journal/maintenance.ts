@@ -1,0 +1,75 @@
+/** Retention, and the journal's part of a rotation of the seal. */
+import { assertDefined } from '../../../../base/ids.ts';
+import { blockFacts } from './format.ts';
+import { extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
+import type { LogReader } from './reader.ts';
+import type { HeaderRow } from './store.ts';
+
+/** A segment in files fits in one page, so it is rewritten once. */
+const PAGE = 10_000;
+const REPORT_EVERY = 100_000;
+const TRIES = 10;
+
+/**
+ * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so that a missing
+ * segment is never mistaken for one that was removed on purpose. What cannot be done now is left for the next call.
+ * Before anything is dropped, `announce` gets the index of the first entry that stays.
+ */
+export async function expireSegments(
+  parts: LogParts,
+  reader: LogReader,
+  before: number,
+  needed: number,
+  announce?: (first: number) => Promise<void>,
+) {
+  let stored = await readHead(parts);
+  let { first } = stored.head;
+  const segments = await reader.segments();
+  for (const segment of segments) {
+    if (segment <= first) continue;
+    if (segment > Math.min(needed, stored.head.segment)) break;
+    // The list of segments has no MAC, so the age comes from a verified block.
+    // If the last block is damaged, the next one is no older.
+    if ((await reader.headerAt(segment - 1).catch(() => reader.headerAt(segment))).time >= before) break;
+    first = segment;
+  }
+  if (stored.head.first < first) await announce?.(first);
+  for (let tries = 0; tries < TRIES && stored.head.first < first; tries += 1)
+    stored = (await extendLog(parts, stored, { now: 0, changes: { first } })) ?? (await readHead(parts));
+  for (const [i, segment] of segments.entries())
+    if ((segments[i + 1] ?? Number.POSITIVE_INFINITY) <= stored.head.first)
+      await parts.store.dropSegment(segment);
+}
+
+/** A block that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
+export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
+  const { store, authenticator } = parts;
+  // The head comes first. A node that has only the former key then cannot number, or refuse batches as forged.
+  let stored: StoredHead | undefined;
+  for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
+    stored = await extendLog(parts, await readHead(parts), { now: 0 });
+  if (stored === undefined)
+    throw new Error('another node is writing to the audit log: stop all nodes, and start one again');
+  const { id } = stored.head;
+  let [done, reported] = [0, 0];
+  for (const segment of await store.segments())
+    for (let after: number | undefined = -1; after !== undefined; ) {
+      const rows: readonly HeaderRow[] = await store.headersAfter(segment, after, PAGE);
+      const facts = rows.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
+      const [valid, macs] = await Promise.all([
+        authenticator.verify(facts),
+        authenticator.authenticate(facts),
+      ]);
+      const renewed = rows.map(({ first }, i) => ({ first, mac: assertDefined(macs[i], 'MAC') }));
+      await store.replaceMacs(
+        segment,
+        renewed.filter((_, i) => valid[i]),
+      );
+      done += rows.length;
+      if (done - reported >= REPORT_EVERY) {
+        reported = done;
+        progress(done);
+      }
+      after = rows[PAGE - 1]?.first;
+    }
+}

@@ -1,0 +1,200 @@
+/** The journal's store in PostgreSQL, which all nodes of a database share: docs/internals/formats/journal-postgres.md. */
+import { MIB } from '../../../../base/lru-cache.ts';
+import type { LogBatch, RowRef } from '../../database/contract.ts';
+import { prepare, type Queryable } from '../../database/postgres/database.ts';
+import type { PostgresStore } from '../../database/postgres/store.ts';
+import { type AccountRange, JournalError, type ReadFilter } from '../contract.ts';
+import { BATCH_MAX, BLOCK_MAX } from './format.ts';
+import { SentBatches } from './sent-batches.ts';
+import {
+  BATCH_PAGE_BYTES,
+  type BatchRange,
+  type BatchSource,
+  BLOCK_PAGE,
+  type BlockRow,
+  type BlockSource,
+  type HeaderRow,
+  type HeadRow,
+  type JournalStore,
+  type StoreExtension,
+} from './store.ts';
+
+const HEAD_MAX = 16 * MIB;
+const PAGE_BATCHES = 500;
+/** One step of a search examines this many rows of the index. */
+const INDEX_ROWS = 5000;
+
+/** Returns SQL for a column that is empty if it is too long, so that a hostile row cannot exhaust the memory. */
+const bounded = (column: string, bytes: number): string =>
+  `CASE WHEN octet_length(${column}) <= ${bytes} THEN ${column} ELSE '' END AS ${column}`;
+const MAC_COLUMN = bounded('mac', 64);
+
+const APPEND = prepare('SELECT lockholm.log_append($1, $2, $3, $4) WHERE lockholm.require_opening($5)');
+const HEAD = `SELECT ${bounded('content', HEAD_MAX)}, ${MAC_COLUMN},
+  (SELECT min(id) FROM lockholm.log_batch) AS oldest, (SELECT max(id) FROM lockholm.log_batch) AS newest
+  FROM lockholm.log_head WHERE lockholm.require_primary()`;
+const BATCHES = `SELECT id, ${MAC_COLUMN}, ${bounded('data', BATCH_MAX)} FROM (
+    SELECT *, sum(octet_length(data)) OVER (ORDER BY id) - octet_length(data) AS before
+    FROM (SELECT * FROM lockholm.log_batch WHERE id BETWEEN $1 AND $2 ORDER BY id LIMIT ${PAGE_BATCHES}) AS page
+  ) AS sized WHERE before < ${BATCH_PAGE_BYTES} ORDER BY id`;
+const SEGMENTS =
+  'SELECT first::float8 FROM lockholm.log_segment WHERE lockholm.require_primary() ORDER BY 1 LIMIT 100000';
+
+const HEADER_COLUMNS = `first::float8, ${bounded('header', 512)}, ${MAC_COLUMN}`;
+const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
+const IN_SEGMENT = 'FROM lockholm.log_block b WHERE lockholm.require_primary() AND segment = $1';
+const CONTAINING = `(SELECT max(first) ${IN_SEGMENT} AND first <= $2)`;
+const pageWith = (data: string) => `SELECT ${COLUMNS} FROM (
+    SELECT *, sum(octet_length(data)) OVER (ORDER BY first) - octet_length(data) AS before
+    FROM (SELECT first, header, mac, ${data} AS data ${IN_SEGMENT}
+      AND first >= ${CONTAINING} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
+  ) AS sized WHERE before < ${BLOCK_PAGE.bytes} ORDER BY sized.first`;
+const PAGE = pageWith('data');
+/** The verified header decides whether the data is needed. This only avoids sending it. */
+const OWN_PAGE = pageWith(`CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`);
+const indexPage = (order: 'ASC' | 'DESC') => `
+  SELECT count(*)::int, ${order === 'ASC' ? 'max' : 'min'}(first)::float8 AS last,
+    array_agg(first::float8 ORDER BY first ${order}) FILTER (WHERE latest >= $5::float8 AND earliest <= $6::float8) AS found
+  FROM (SELECT * FROM lockholm.log_account
+    WHERE segment = $1 AND account = $4 AND first >= coalesce(${CONTAINING}, $2) AND first < $3
+    ORDER BY first ${order} LIMIT ${INDEX_ROWS}) AS page`;
+
+/** The reads, which also work in a transaction. */
+class Reads implements BatchSource, BlockSource {
+  protected readonly database: Queryable;
+
+  constructor(database: Queryable) {
+    this.database = database;
+  }
+
+  async readHead() {
+    type Found = HeadRow & Record<'oldest' | 'newest', string | null>;
+    const [row] = await this.database.query<Found>(HEAD);
+    if (row === undefined) return undefined;
+    const { oldest, newest, ...head } = row;
+    if (oldest === null || newest === null) return head;
+    return { ...head, waiting: [BigInt(oldest), BigInt(newest)] as const };
+  }
+
+  async readBatches(range: BatchRange) {
+    const rows = await this.database.query<Omit<LogBatch, 'id'> & { id: string }>(BATCHES, range.map(String));
+    return rows.map((row) => ({ ...row, id: BigInt(row.id) }));
+  }
+
+  async segments() {
+    return (await this.database.query<{ first: number }>(SEGMENTS)).map(({ first }) => first);
+  }
+
+  blocksFrom(segment: number, index: number, filter?: ReadFilter) {
+    return this.database.query<BlockRow>(filter ? OWN_PAGE : PAGE, [segment, index]);
+  }
+
+  blocksAt(segment: number, firsts: readonly number[]) {
+    const sql = `SELECT ${COLUMNS} ${IN_SEGMENT} AND first = ANY ($2) ORDER BY b.first LIMIT $3`;
+    return this.database.query<BlockRow>(sql, [segment, firsts, firsts.length]);
+  }
+
+  async headerAt(segment: number, index: number) {
+    const sql = `SELECT ${HEADER_COLUMNS} ${IN_SEGMENT} AND first = ${CONTAINING}`;
+    return (await this.database.query<HeaderRow>(sql, [segment, index]))[0];
+  }
+
+  async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
+    type Page = { count: number; last: number; found: readonly number[] | null };
+    const values = [segment, from, to, account, since, until];
+    const [page] = await this.database.query<Page>(indexPage(newestFirst ? 'DESC' : 'ASC'), values);
+    return { firsts: page?.found ?? [], ...(page?.count === INDEX_ROWS && { stoppedAt: page.last }) };
+  }
+
+  damaged(what: string): JournalError {
+    return new JournalError(
+      'corrupt',
+      `The audit log in the database is damaged: ${what}. Restore the last backup, and find out who can write to the database.`,
+    );
+  }
+}
+
+export class PostgresJournalStore extends Reads implements JournalStore {
+  /** Every batch also goes through the write-ahead log and to the standbys. */
+  readonly compressesBatches = true;
+  /** A segment is a partition, and PostgreSQL plans slowly if there are many. */
+  readonly isSegmentFull = false;
+  readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
+  readonly #sent = new SentBatches();
+
+  /** With `transaction`, it reads and extends the journal there. */
+  constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
+    super(transaction ?? rows.database);
+    this.#rows = rows;
+  }
+
+  override async readBatches(range: BatchRange) {
+    return (await super.readBatches(range)).map((batch) => this.#sent.recognise(batch));
+  }
+
+  async createHead({ content, mac }: HeadRow) {
+    await this.database.query(
+      `INSERT INTO lockholm.log_head SELECT true, $1, $2
+       WHERE NOT EXISTS (SELECT FROM lockholm.log_segment) ON CONFLICT DO NOTHING`,
+      [content, mac],
+    );
+  }
+
+  /** The pool repeats a statement whose answer was lost. Numbering drops the second copy. */
+  async append({ data, mac }: LogBatch, fence?: RowRef) {
+    const { database, gate } = this.#rows;
+    this.#sent.add({ data, mac });
+    await database.query(APPEND, () => [data, mac, fence?.table, fence?.id, gate.opening]);
+  }
+
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    this.#sent.add(batch);
+    return send(batch);
+  }
+
+  async extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension) {
+    const columns = (['first', 'header', 'mac', 'data'] as const).map((name) => blocks.map((b) => b[name]));
+    const accounts = blocks.flatMap(({ first, accounts }) =>
+      accounts.map(([account, earliest, latest]) => ({ account, first, earliest, latest })),
+    );
+    const batches = [taken.map(String), refused.map(String)];
+    const [result] = await this.database.query<{ done: boolean }>(
+      'SELECT lockholm.log_extend($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) AS done WHERE lockholm.require_primary()',
+      [oldMac, head.content, head.mac, segment, ...columns, JSON.stringify(accounts), ...batches],
+    );
+    return result?.done === true;
+  }
+
+  headersAfter(segment: number, after: number, limit: number) {
+    const sql = `SELECT ${HEADER_COLUMNS} ${IN_SEGMENT} AND first > $2 ORDER BY b.first LIMIT $3`;
+    return this.database.query<HeaderRow>(sql, [segment, after, limit]);
+  }
+
+  async replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]) {
+    await this.database.query(
+      `UPDATE lockholm.log_block b SET mac = new.mac FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
+       WHERE segment = $1 AND b.first = new.first`,
+      [segment, blocks.map(({ first }) => first), blocks.map(({ mac }) => mac)],
+    );
+  }
+
+  /** The lock is taken only if the segment still exists. */
+  async dropSegment(segment: number) {
+    const sql = 'SELECT lockholm.log_drop_segment(first) FROM lockholm.log_segment WHERE first = $1';
+    await this.database.query(sql, [segment]);
+  }
+
+  async cut() {
+    const rows = await this.#rows.cut();
+    try {
+      // Dropping a partition ignores snapshots, so only a lock keeps it.
+      await rows.query('LOCK ONLY lockholm.log_block IN ACCESS SHARE MODE');
+      return { rows, journal: new Reads(rows) };
+    } catch (error) {
+      await rows.close();
+      throw error;
+    }
+  }
+
+  async close() {}
+}

@@ -1,0 +1,56 @@
+/**
+ * Keeps the entries that this process has just numbered. The views and the tree read each entry once within seconds,
+ * and would otherwise have to verify, decompress and parse it.
+ */
+import { MIB } from '../../../../base/lru-cache.ts';
+import type { JournalEntry } from '../contract.ts';
+import type { EntryFacts } from '../entry.ts';
+import { type LogRecord, recordSize } from './format.ts';
+
+const KEEP_MS = 2500;
+const KEEP_BYTES = 32 * MIB;
+/** The most entries that one call returns. */
+const STEP = 256;
+
+/** Lockholm's own events never have `facts`. */
+type RecentEntry = JournalEntry & { readonly facts: EntryFacts | undefined };
+
+interface Run {
+  readonly first: number;
+  readonly events: readonly LogRecord[];
+  readonly bytes: number;
+  readonly time: number;
+}
+
+export class RecentEntries {
+  readonly #runs: Run[] = [];
+  #bytes = 0;
+
+  add(first: number, events: readonly LogRecord[]): void {
+    const bytes = events.reduce((sum, event) => sum + recordSize(event), 0);
+    this.#runs.push({ first, events, bytes, time: performance.now() });
+    this.#bytes += bytes;
+    this.evict();
+  }
+
+  /** Returns consecutive entries that begin at `index`, or undefined if that entry is not in memory. */
+  from(index: number): readonly RecentEntry[] | undefined {
+    const run = this.#runs.findLast(({ first }) => first <= index);
+    if (run === undefined || index >= run.first + run.events.length) return undefined;
+    const start = index - run.first;
+    return run.events.slice(start, start + STEP).map(({ id, envelope, body, facts }, i) => ({
+      id,
+      envelope,
+      body,
+      index: index + i,
+      // Readers need members of Lockholm's own events that only their encoded form has.
+      facts: facts?.type === 'LockholmEvent' ? undefined : facts,
+    }));
+  }
+
+  evict(): void {
+    const oldest = performance.now() - KEEP_MS;
+    while (this.#runs[0] !== undefined && (this.#bytes > KEEP_BYTES || this.#runs[0].time < oldest))
+      this.#bytes -= this.#runs.shift()?.bytes ?? 0;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The storage below the journal. A store keeps three things: batches that wait for their indexes, blocks of numbered
+ * entries, and the head. It verifies nothing, and nothing that it returns is trusted. Each implementation MUST pass
+ * the acceptance suite in test/server/platform/audit/journal-suite.ts.
+ */
+import { MIB } from '../../../../base/lru-cache.ts';
+import type { LogBatch, RowRef, StoreCut } from '../../database/contract.ts';
+import type { AccountRange, JournalError, ReadFilter } from '../contract.ts';
+
+/** These bound the memory of one read, and the time for which its result blocks the event loop. */
+export const BATCH_PAGE_BYTES = 4 * MIB;
+export const BLOCK_PAGE = { blocks: 128, bytes: MIB } as const;
+
+/** Both bounds are inclusive. A batch that was stored before another was sent has the lower id. */
+export type BatchRange = readonly [oldest: bigint, newest: bigint];
+
+export interface WaitingBatch extends LogBatch {
+  readonly id: bigint;
+}
+
+export interface HeadRow {
+  readonly content: Buffer;
+  readonly mac: Uint8Array;
+}
+
+export interface HeaderRow {
+  /** The index of the block's first entry. */
+  readonly first: number;
+  readonly header: Buffer;
+  readonly mac: Uint8Array;
+  /** Set if `lockholm audit repair` has put placeholders in the place of damaged blocks. They have no MAC. */
+  readonly isLost?: boolean;
+}
+
+export interface BlockRow extends HeaderRow {
+  readonly data: Buffer;
+}
+
+/** The times of an account's events in one block, in milliseconds since the epoch. */
+export type AccountTimes = readonly [account: string, earliest: number, latest: number];
+
+export interface NewBlock extends BlockRow {
+  readonly accounts: readonly AccountTimes[];
+  /** The size of its events before compression. */
+  readonly bytes: number;
+}
+
+export interface StoreExtension {
+  /** The MAC of the head that is replaced. */
+  readonly oldMac: Uint8Array;
+  readonly head: HeadRow;
+  /** The segment of the blocks. It is new if the first block begins at this index. */
+  readonly segment: number;
+  readonly blocks: readonly NewBlock[];
+  /** The ids of batches to delete, and of those among them that are kept as evidence. */
+  readonly taken: readonly bigint[];
+  readonly refused: readonly bigint[];
+}
+
+/** A part of the search for an account's blocks. */
+export interface FoundBlocks {
+  /** Their first indexes, in the order of the search. */
+  readonly firsts: readonly number[];
+  /** If the search is not complete, the first index of the last block that it has examined. */
+  readonly stoppedAt?: number;
+}
+
+/** The reads of blocks. `segment` is the first index of a segment. */
+export interface BlockSource {
+  /** Returns the first index of each segment, in order. Expired segments may be among them. */
+  segments(): Promise<readonly number[]>;
+  /** Returns a page that begins with the last block at or before `index`. With a filter, `data` may be left empty. */
+  blocksFrom(segment: number, index: number, filter?: ReadFilter): Promise<readonly BlockRow[]>;
+  /** Returns those of the blocks that exist, in order. */
+  blocksAt(segment: number, firsts: readonly number[]): Promise<readonly BlockRow[]>;
+  /** Returns the last block that begins at or before `index`. */
+  headerAt(segment: number, index: number): Promise<HeaderRow | undefined>;
+  /** Finds the blocks that may have events of the range, with a bounded amount of work. */
+  findBlocks(segment: number, range: AccountRange): Promise<FoundBlocks>;
+  /** Returns the error `corrupt`, with the place of the damage and advice for the operator. */
+  damaged(what: string, segment?: number): JournalError;
+}
+
+/** The head, and the batches that it does not include yet. */
+export interface BatchSource extends Pick<BlockSource, 'damaged'> {
+  /** Returns undefined if there is no head. `waiting` MUST cover every batch that was stored before this call. */
+  readHead(): Promise<(HeadRow & { readonly waiting?: BatchRange }) | undefined>;
+  /** Returns the first batches of a range, ordered by id. */
+  readBatches(range: BatchRange): Promise<readonly WaitingBatch[]>;
+}
+
+/** Rows and journal at one instant. */
+export interface JournalCut {
+  readonly rows: StoreCut;
+  /** It can be read until `rows` is closed. */
+  readonly journal: BatchSource & BlockSource;
+}
+
+export interface JournalStore extends BatchSource, BlockSource {
+  /** Whether large batches are worth compressing, although they live for only a second. */
+  readonly compressesBatches: boolean;
+  /** Whether the next block should begin a segment, although the last one is not a day old. */
+  readonly isSegmentFull: boolean;
+  /** Stores the first head. It does nothing if the store has a journal, or what is left of one. */
+  createHead(head: HeadRow): Promise<void>;
+  /** Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT overlap. */
+  append(batch: LogBatch, fence?: RowRef): Promise<void>;
+  /** Calls `send` at once, which MUST commit the batch that it is given as `StoreChange.batch`. */
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
+  /** Applies an extension atomically and durably. Returns false if the head had changed, or the answer was lost. */
+  extend(extension: StoreExtension): Promise<boolean>;
+  /** Returns at most `limit` blocks that begin after the index `after`, in order. */
+  headersAfter(segment: number, after: number, limit: number): Promise<readonly HeaderRow[]>;
+  /** A store whose segments can be repaired rejects if this one is damaged, because a repair needs the former MACs. */
+  replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void>;
+  /** Removes an expired segment. If it is in use, it may be left for a later call. */
+  dropSegment(segment: number): Promise<void>;
+  cut(): Promise<JournalCut>;
+  close(): Promise<void>;
+}

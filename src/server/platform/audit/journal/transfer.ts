@@ -1,0 +1,100 @@
+/** Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they are. */
+import { MIB } from '../../../../base/lru-cache.ts';
+import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
+import { entryTime } from '../entry.ts';
+import { type LogRecord, recordSize } from './format.ts';
+import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
+import { type SiftedPage, siftBatches } from './numbering.ts';
+import { LogReader } from './reader.ts';
+import type { JournalCut } from './store.ts';
+import { WriterStates } from './writers.ts';
+
+const CHUNK_BYTES = 4 * MIB;
+
+/** The journal at the instant of a cut. */
+export interface LogSnapshot {
+  /** The name of the node that began the journal. */
+  readonly name: string;
+  readonly first: number;
+  readonly size: number;
+  readonly lastTime: number;
+  /** Returns the first index of each partition, in order. */
+  partitions(): Promise<readonly number[]>;
+  /** Yields the entries from `index`, or from `first` if that is later. */
+  read(index: number, filter?: ReadFilter): AsyncIterable<JournalEntry>;
+  readonly stored: StoredHead;
+  /** The events that have no index yet, each once. The rows of the cut may depend on them. */
+  readonly unnumbered: readonly LogRecord[];
+  /** The ids of their batches, and the writers once those are numbered. */
+  readonly taken: readonly bigint[];
+  readonly writers: WriterStates;
+}
+
+/** Rejects with JournalError or StoreError. */
+export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promise<LogSnapshot> {
+  const { head, mac, waiting } = await readHead(parts);
+  const { name, first, size, lastTime } = head;
+  const reader = new LogReader(parts, () => head);
+  const writers = new WriterStates(head);
+  const pages: SiftedPage[] = [];
+  for (let [from, newest] = waiting ?? [1n, 0n]; from <= newest; ) {
+    const page = await siftBatches(parts, head, writers, [from, newest]);
+    pages.push(page);
+    from = (page.taken.at(-1) ?? newest) + 1n;
+  }
+  return {
+    name,
+    first,
+    size,
+    lastTime,
+    partitions: () => reader.segments(),
+    read: (index, filter) => reader.read(Math.max(index, first), filter),
+    stored: { head, mac },
+    unnumbered: pages.flatMap(({ events }) => events),
+    taken: pages.flatMap(({ taken }) => taken),
+    writers,
+  };
+}
+
+export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
+  /** The indexes at which segments begin. */
+  readonly segments: readonly number[];
+  /** They MUST be the same in every attempt, in order from `first` on. */
+  readonly entries: AsyncIterable<JournalEntry>;
+  /** Called with the journal's size when it has all entries, before the import is complete. */
+  readonly imported?: (size: number) => Promise<void>;
+}
+
+/**
+ * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after one that is
+ * complete. Until then the journal cannot be opened. Rejects with JournalError.
+ */
+export async function importLog(parts: LogParts, log: ImportedLog): Promise<void> {
+  await createHead(parts, { name: log.name, first: log.first, isImporting: true });
+  let stored: StoredHead = await readHead(parts);
+  if (!stored.head.isImporting) return;
+  const starts = new Set(log.segments);
+  let events: LogRecord[] = [];
+  let [bytes, now] = [0, 0];
+  const flush = async (changes: Extension['changes'] = {}) => {
+    const isNewSegment = starts.has(stored.head.size);
+    const extended = await extendLog(parts, stored, { events, now, isNewSegment, changes });
+    if (extended === undefined)
+      throw new JournalError('unavailable', 'Another process is writing the audit log.');
+    [stored, events, bytes] = [extended, [], 0];
+  };
+  for await (const entry of log.entries) {
+    if (entry.index < stored.head.size) continue;
+    const expected = stored.head.size + events.length;
+    if (entry.index !== expected)
+      throw new JournalError('corrupt', `Entry ${expected} is missing from the audit log that is imported.`);
+    if (bytes >= CHUNK_BYTES || (bytes > 0 && starts.has(expected))) await flush();
+    // Blocks get the times of their events, so that retention continues where it was.
+    now = bytes === 0 ? entryTime(entry) : Math.max(now, entryTime(entry));
+    events.push(entry);
+    bytes += recordSize(entry);
+  }
+  await flush();
+  await log.imported?.(stored.head.size);
+  await flush({ isImporting: undefined, imported: stored.head.size });
+}

@@ -1,0 +1,55 @@
+/** Events about Lockholm itself. They have type LockholmEvent, and their details in additionalEventData. */
+import { randomUUID } from 'node:crypto';
+import type { Caller } from '../../../base/aws/call.ts';
+import { assertDefined, parseAccountId } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { EventFacts } from './contract.ts';
+
+export const LOCKHOLM_SOURCE = 'lockholm';
+/** Batches of events were forged or removed in the database. */
+export const JOURNAL_TAMPERED = 'JournalTampered';
+/** Calls of some time may be missing from the journal, because the database has lost them. */
+export const JOURNAL_GAP = 'JournalGap';
+/** The journal has fewer entries than a snapshot in the database covers. */
+export const JOURNAL_CUT_SHORT = 'JournalCutShort';
+
+/**
+ * The account and Region that an event belongs to. Events of the whole node belong to an account that the server
+ * chooses.
+ */
+export interface EventAccount {
+  readonly account: string;
+  readonly region: string;
+}
+
+/** Returns the facts of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch. */
+export function lockholmEvent(
+  name: string,
+  home: EventAccount,
+  time: number,
+  additionalEventData: JsonObject,
+): EventFacts {
+  const id = randomUUID();
+  const account = assertDefined(parseAccountId(home.account), 'account id');
+  const [arn, principalId, invokedBy] = [LOCKHOLM_SOURCE, LOCKHOLM_SOURCE, LOCKHOLM_SOURCE];
+  const caller: Caller = { type: 'AWSService', account, arn, principalId, invokedBy };
+  return {
+    id,
+    requestId: id,
+    time,
+    type: 'LockholmEvent',
+    source: LOCKHOLM_SOURCE,
+    name,
+    account,
+    region: home.region,
+    readOnly: false,
+    caller,
+    sourceIp: LOCKHOLM_SOURCE,
+    userAgent: LOCKHOLM_SOURCE,
+    resources: [],
+    uses: [],
+    requestParameters: null,
+    responseElements: null,
+    additionalEventData,
+  };
+}

@@ -1,0 +1,78 @@
+/** The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry n. */
+
+import type { Checkpoint, StatementPurpose } from '../../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { parseVerifierKey } from '../../../base/tlog/note.ts';
+import type { TileTree } from '../../../base/tlog/tiles.ts';
+
+export interface Witness {
+  /** Its verifier key, `NAME+ID+KEY`. */
+  readonly key: string;
+  /** The URL before `/add-checkpoint`. */
+  readonly url: string;
+}
+
+export const witnessName = (key: string): string => key.slice(0, key.indexOf('+'));
+
+export interface WitnessState {
+  readonly key: string;
+  /** The size of the last checkpoint that it cosigned, and its own time then (ms); 0 if there is none. */
+  readonly size: number;
+  readonly time: number;
+  /** Why it did not cosign the newest checkpoint. It is meant for the operator. */
+  readonly problem?: string;
+  /** Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it. */
+  readonly disagrees?: true;
+}
+
+export const hasCosigned = ({ problem }: WitnessState): boolean => problem === undefined;
+
+export interface PublishedCheckpoint extends Checkpoint {
+  /** The signed note, with the cosignatures. */
+  readonly note: string;
+  /** The log's verifier key. */
+  readonly key: string;
+  /** When it was signed, in milliseconds since the epoch. The note does not have this time. */
+  readonly time: number;
+  /** The entries before this index were gone when the tree was built, and have blank leaves. */
+  readonly first: number;
+  readonly witnesses: readonly WitnessState[];
+  /** The last signed note of each earlier log of this server, oldest first. */
+  readonly earlier: readonly string[];
+}
+
+/** All methods work on every node. They reject with TlogError if the stored tree is damaged or was replaced. */
+export interface LogTree {
+  /** Returns the stored checkpoint, or undefined before the first one of this log. It may be of any age, or put back. */
+  newest(): Promise<PublishedCheckpoint | undefined>;
+  /**
+   * Returns the newest checkpoint if this node has signed one and asked the witnesses within the last minute. Otherwise
+   * it publishes one, and rejects if that fails. Statements about witnesses MUST use this.
+   */
+  confirmed(): Promise<PublishedCheckpoint>;
+  /**
+   * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the witnesses.
+   * If this node began doing so less than `maxAgeMs` ago, that result is returned. Calls of tenants MUST allow an age.
+   */
+  publish(maxAgeMs: number): Promise<PublishedCheckpoint>;
+  /** Returns the tree of a checkpoint from this interface, which has the leaf hashes and proofs. */
+  open(checkpoint: PublishedCheckpoint): Promise<TileTree>;
+  /** Returns the Ed25519 signature of the log's key, for `isStatementSigned`. */
+  sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer>;
+}
+
+const MAX_WITNESSES = 8;
+
+/** Throws TlogError unless the witnesses are well-formed, and each has a key of its own. */
+export function checkWitnesses(witnesses: readonly Witness[]): void {
+  const malformed = (problem: string) => new TlogError('malformed', problem);
+  if (witnesses.length > MAX_WITNESSES) throw malformed(`there may be at most ${MAX_WITNESSES} witnesses`);
+  const keys = new Set(
+    witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')),
+  );
+  if (keys.size < witnesses.length) throw malformed('two witnesses have the same key');
+  if (
+    !witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url))
+  )
+    throw malformed('the URL of a witness must be http or https, without a password or a query');
+}

@@ -1,0 +1,178 @@
+/**
+ * Opens and closes the journal and everything that is derived from it, in the right order. Once the domain state is
+ * loaded, `begin` finishes the work of the last run. Only then may events be appended, and the views be read.
+ */
+
+import type { Clock } from '../../../base/clock.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { repeatSerially } from '../../../base/scheduling/repeat.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { Store } from '../database/contract.ts';
+import type { Leader } from '../database/leader.ts';
+import type { LogAuthenticator, RowAuthenticator, Rows } from '../database/rows-contract.ts';
+import type { EncodedEvent, EventFacts } from './contract.ts';
+import { DERIVED_ROW_REFUSED, type EntryListener } from './follower/follower.ts';
+import type { BlockJournal } from './journal/journal.ts';
+import { retryWhileFull } from './journal/retry-full-journal.ts';
+import { journalWork } from './leader-work.ts';
+import { type EventAccount, JOURNAL_CUT_SHORT, lockholmEvent } from './lockholm-event.ts';
+import { CounterSessions } from './views/counter-sessions.ts';
+import { searchRefusals } from './views/refusals.ts';
+import { createViews, type Views } from './views/views.ts';
+
+export interface StartupRecovery {
+  /** Engine sessions of a front that was killed, now closed. */
+  readonly closedSessions: readonly string[];
+}
+
+export interface Audit extends Views {
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly journal: BlockJournal;
+  readonly sessions: Pick<CounterSessions, 'opened' | 'ended'>;
+  readonly refusals: ReturnType<typeof searchRefusals>;
+  /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
+  readonly lastTimeFound: number;
+  /** How many entries were missing from the end of the journal when it was opened, according to the store. */
+  readonly missingEntries: number;
+  /**
+   * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other event is
+   * appended and any request served. `convert` runs once the journal is open, before anything derived from it is read.
+   * Rejects with JournalError or StoreError.
+   */
+  begin(authenticator: LogAuthenticator, convert?: (store: Store) => Promise<void>): Promise<StartupRecovery>;
+  /** Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop it. */
+  lead(rows: Rows): () => Promise<void>;
+  /** Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop that. */
+  watchEntries(listener: EntryListener): () => void;
+  /** Ends all work that needs the authenticator, and numbers the last events. */
+  finish(): Promise<void>;
+}
+
+export interface AuditOptions {
+  /** The name of this node in its events. */
+  readonly node: string;
+  readonly journal: BlockJournal;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  /** Its commits MUST require the leader's term. */
+  readonly store: Store;
+  readonly leader: Leader;
+  readonly liveNodes: (rows: Rows) => Promise<ReadonlySet<string>>;
+  readonly home: EventAccount;
+  readonly clock: Clock;
+  /** Returns undefined while nothing may be removed. */
+  readonly retentionDays: () => MaybePromise<number | undefined>;
+  /** Returns the index from which the backup or the tree still needs the entries. */
+  readonly needed?: () => number;
+  /** Retention removes the entries before `first` only once this has resolved. */
+  readonly announceExpiry?: (first: number, days: number) => Promise<void>;
+  readonly report: (error: Error) => void;
+  /** Milliseconds between the leader's rounds; default 1,000. */
+  readonly tickMs?: number;
+}
+
+/** Every node checks after this many ticks that its own batches have arrived. */
+const CHECK_EVERY = 10;
+const REFUSAL_MS = 10_000;
+
+export function openAudit(options: AuditOptions): Audit {
+  const { journal, encodeEvent, store, home, clock, report, tickMs = 1000 } = options;
+  const record = (name: string, facts: JsonObject) =>
+    journal.append(encodeEvent(lockholmEvent(name, home, clock.now(), facts)));
+  let begun: RowAuthenticator | undefined;
+  const listeners = new Set<EntryListener>();
+  let refusedAt = Number.NEGATIVE_INFINITY;
+  const { views, follower } = createViews({
+    ...options,
+    authenticator: {
+      authenticate: (rows) => assertDefined(begun, 'authenticator').authenticate(rows),
+      verify: (rows) => assertDefined(begun, 'authenticator').verify(rows),
+    },
+    onEntry(entry, facts) {
+      for (const listener of listeners) listener(entry, facts);
+    },
+    onDamage(error) {
+      if (performance.now() - refusedAt < REFUSAL_MS) return;
+      refusedAt = performance.now();
+      report(new Error(`${error.message}, and will be rebuilt. Find out who can write to the store`));
+      record(DERIVED_ROW_REFUSED, { reason: error.message }).catch(report);
+    },
+    recordMissing: (missingEntries) => record(JOURNAL_CUT_SHORT, { missingEntries }),
+  });
+  const all = new CounterSessions({ ...options, views });
+  const { sessions, closeOwn } = ownSessions(all, report);
+  const found = { lastTime: 0, missingEntries: 0 };
+  const stopping = new AsyncDisposableStack();
+  /**
+   * Returns the sessions of a front that was killed. Neither a full disk nor a long rebuild of the views may hold up
+   * the start, so the sessions may be left to the next one.
+   */
+  const resumeAlone = async () => {
+    const save = () => follower.save().catch(report);
+    if (follower.missingEntries > 0) await save();
+    stopping.defer(save);
+    return [...((await views.openSessions().catch(report)) ?? new Map<string, string>()).keys()];
+  };
+  return {
+    ...views,
+    encodeEvent,
+    journal,
+    sessions,
+    refusals: searchRefusals(journal),
+    get lastTimeFound() {
+      return found.lastTime;
+    },
+    get missingEntries() {
+      return found.missingEntries;
+    },
+    async begin(authenticator, convert) {
+      await journal.open(authenticator, options.node);
+      // The batches of the last run decide what the journal has, and when it ended.
+      await journal.catchUp();
+      stopping.defer(() => journal.catchUp().catch(report));
+      found.lastTime = journal.lastTime;
+      await convert?.(store);
+      begun = authenticator;
+      await follower.advance();
+      found.missingEntries = follower.missingEntries;
+      // A node that leads from its start is alone, so every open session is one of a front that was killed.
+      const closedSessions = options.leader.isLeading ? await resumeAlone() : [];
+      stopping.defer(closeOwn);
+      await all.begin(closedSessions);
+      stopping.defer(retryWhileFull(options));
+      const checks = stopping.adopt(new AbortController(), (running) => running.abort());
+      void repeatSerially({ tickMs: CHECK_EVERY * tickMs, report }, checks.signal, journal.catchUp);
+      return { closedSessions };
+    },
+    lead(rows) {
+      const liveNodes = () => options.liveNodes(rows);
+      const closeSession = (session: string) => all.ended(session);
+      return options.leader.whileLeading(
+        journalWork({ ...options, tickMs, follower, views, liveNodes, closeSession }),
+      );
+    },
+    watchEntries(listener) {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    },
+    finish: () => stopping.disposeAsync(),
+  };
+}
+
+/** Appending needs an engine, so a node closes its sessions before it closes its engines. */
+function ownSessions(all: CounterSessions, report: (error: Error) => void) {
+  const own = new Set<string>();
+  const sessions: Audit['sessions'] = {
+    opened(session, lane) {
+      own.add(session);
+      return all.opened(session, lane);
+    },
+    ended: async (session) => (own.delete(session) ? all.ended(session) : undefined),
+  };
+  // If this fails, the leader closes them once this node is gone.
+  const closeOwn = async () => {
+    await Promise.all([...own].map((session) => sessions.ended(session).catch(report)));
+    await all.settled();
+  };
+  return { sessions, closeOwn };
+}

@@ -1,0 +1,55 @@
+/**
+ * Derives from the journal the last successful cryptographic use of each key (KMS API reference, "GetKeyLastUsage").
+ */
+import type { KeyLastUsageTrackingOperation } from '../../../../base/aws/shapes/kms.ts';
+import type { Reducer } from '../follower/fold.ts';
+
+export type KeyUsage = {
+  readonly operation: KeyLastUsageTrackingOperation;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  readonly eventId: string;
+  readonly requestId: string;
+};
+
+const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
+  'Decrypt',
+  'DeriveSharedSecret',
+  'Encrypt',
+  'GenerateDataKey',
+  'GenerateDataKeyPair',
+  'GenerateDataKeyPairWithoutPlaintext',
+  'GenerateDataKeyWithoutPlaintext',
+  'GenerateMac',
+  'ReEncrypt',
+  'Sign',
+  'Verify',
+  'VerifyMac',
+  'Encapsulate',
+  'Decapsulate',
+]);
+const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
+
+/** The topic is the key's ARN, and has one empty name. Every key that a call used counts, such as both of ReEncrypt. */
+export const keyUsage: Reducer<KeyUsage> = {
+  name: 'usage',
+  apply(_, facts, put) {
+    const { name, time, uses } = facts;
+    if (name === 'DeleteKey' && facts.type === 'AwsServiceEvent')
+      for (const keyArn of facts.resources) put(keyArn, '', null);
+    if (uses.length === 0 || facts.errorCode !== undefined || !isTracked(name)) return;
+    const usage: KeyUsage = { operation: name, time, eventId: facts.id, requestId: facts.requestId };
+    for (const { keyArn } of uses) put(keyArn, '', usage);
+  },
+  merge: (earlier, later) => (earlier.time > later.time ? earlier : later),
+};
+
+/** Since when uses are tracked, in ms since the epoch. Topic and name are empty. */
+export const trackingStart: Reducer<number> = {
+  name: 'since',
+  apply({ index }, { time }, put) {
+    if (index === 0) put('', '', time);
+  },
+  gap: (time, put) => put('', '', time),
+  merge: Math.max,
+};

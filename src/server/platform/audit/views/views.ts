@@ -1,0 +1,104 @@
+/** The questions that are answered from the journal. One follower feeds all their reducers. */
+import type { Clock } from '../../../../base/clock.ts';
+import { RowError } from '../../database/rows-contract.ts';
+import type { Reducer } from '../follower/fold.ts';
+import { Follower, type FollowerParts } from '../follower/follower.ts';
+import { type AccessKeyUse, accessKeyUses } from './access-key-uses.ts';
+import type { Counter } from './counter-events.ts';
+import { lastCounters, openSessions } from './counters.ts';
+import { type DeclarationsEntry, declarationsEntriesIn, declarationTimes } from './declarations.ts';
+import { type Delivery, deliveries, UNREADABLE } from './deliveries.ts';
+import { type KeyOutputs, keyOutputsIn, outputCounts } from './key-outputs.ts';
+import { type KeyUsage, keyUsage, trackingStart } from './last-usage.ts';
+
+/** The name of the snapshot. */
+export const VIEWS = 'views';
+
+export interface LastUsage {
+  /** The last successful cryptographic use of the key. */
+  readonly last: KeyUsage | undefined;
+  /** Since when uses are tracked, in ms since the epoch. */
+  readonly trackingStart: number;
+}
+
+/** Answers include every acknowledged event. Methods reject like `Follower.read`, because no guess would be safe. */
+export interface Views {
+  readonly lastUsage: (keyArn: string) => Promise<LastUsage>;
+  /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
+  readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  /** Returns the last request that an access key signed. */
+  readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
+  /** Returns who was issued credentials, or who received plaintext. While a page is damaged, that is an unknown holder. */
+  readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
+  /** Returns when permissions may last have changed, in ms since the epoch. A start counts, because settings may differ. */
+  readonly permissionsChangedAt: () => Promise<number>;
+  /** Returns the journal's changes of declarations, oldest first. */
+  readonly declarations: () => Promise<readonly DeclarationsEntry[]>;
+  /** Returns the open engine sessions, each with its node. */
+  readonly openSessions: () => Promise<ReadonlyMap<string, string>>;
+  readonly counters: (session: string) => Promise<readonly Counter[]>;
+}
+
+/** Frequent writes that take no permission away. Any other write counts as a change of permissions. */
+const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
+  'PutObject',
+  'CopyObject',
+  'DeleteObject',
+  'DeleteObjects',
+  'CreateMultipartUpload',
+  'UploadPart',
+  'UploadPartCopy',
+  'CompleteMultipartUpload',
+]);
+
+/** A change takes effect after the time of its event, so the time at which it is applied counts. */
+const permissionChanges = (clock: Clock): Reducer<number> => ({
+  name: 'permissions',
+  apply(_, { readOnly, name }, put) {
+    if (!readOnly && !KEEPS_PERMISSIONS.has(name)) put('', '', clock.now());
+  },
+  merge: Math.max,
+});
+
+export interface ViewsParts extends Omit<FollowerParts, 'name' | 'reducers'> {
+  /** The name of this node in its events. */
+  readonly node: string;
+}
+
+/** Nothing is read until a question is asked, or the follower is used. */
+export function createViews(parts: ViewsParts): { readonly views: Views; readonly follower: Follower } {
+  const { clock, node } = parts;
+  const [sessions, permissions] = [openSessions(node), permissionChanges(clock)];
+  const reducers = [
+    ...[keyUsage, trackingStart, accessKeyUses, deliveries, outputCounts],
+    ...[sessions, lastCounters, declarationTimes, permissions],
+  ];
+  const follower = new Follower({ ...parts, name: VIEWS, reducers });
+  const views: Views = {
+    async lastUsage(keyArn) {
+      const last = (await follower.read(keyUsage, keyArn)).get('');
+      // A repair may have lost the use, so the start of tracking is read afterwards.
+      return { last, trackingStart: (await follower.read(trackingStart, '')).get('') ?? clock.now() };
+    },
+    keyOutputs: async (keyArn) => keyOutputsIn(await follower.read(outputCounts, keyArn)),
+    accessKeyUse: async (accessKeyId) => (await follower.read(accessKeyUses, accessKeyId)).get(''),
+    deliveries: (topic) =>
+      follower.read(deliveries, topic).then(
+        (found) => [...found.values()],
+        (error: unknown) => {
+          if (!(error instanceof RowError)) throw error;
+          return [UNREADABLE];
+        },
+      ),
+    permissionsChangedAt: async () => (await follower.read(permissions, '')).get('') ?? clock.now(),
+    declarations: async () => declarationsEntriesIn(await follower.read(declarationTimes, '')),
+    openSessions: () => follower.readOrRepair(sessions, ''),
+    counters: async (session) =>
+      [...(await follower.readOrRepair(lastCounters, session))].map(([materialId, [keyArn, last]]) => ({
+        keyArn,
+        materialId,
+        last,
+      })),
+  };
+  return { views, follower };
+}

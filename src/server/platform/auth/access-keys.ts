@@ -1,0 +1,152 @@
+/**
+ * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token that only an
+ * engine can open. It appears in plaintext only once, in the response that creates the key.
+ */
+
+import { randomInt } from 'node:crypto';
+import type { Caller } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { type AccountId, FIRST_ACCOUNT, PARTITION, rootArn } from '../../../base/ids.ts';
+import { type Binding, encodeBinding } from '../../../keys/engine/protocol/binding.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import { toAccountOfRow } from '../database/charges.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+import { defineTable } from '../database/table.ts';
+import { entityArn, type User } from './directory/entity.ts';
+
+export interface AccessKey {
+  readonly account: AccountId;
+  /** The ARN of the account's root, or the ARN that the user had when the key was created. */
+  readonly principal: string;
+  readonly type: 'Root' | 'IAMUser';
+  /** The unique id of the user; absent for the account's root. */
+  readonly user?: string;
+  readonly status: 'Active' | 'Inactive';
+  /** See `Caller.operatorCredential`. Keys from before it was recorded have none. */
+  readonly operatorCredential?: string;
+  /** An optional label for the key. */
+  readonly name?: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** Base64. */
+  readonly token: string;
+}
+
+export const accessKeyTable = defineTable<AccessKey>({
+  name: 'access-key',
+  sinceSchema: 9,
+  secret: 'access-key-secret',
+  backup: 'sync',
+  isDeciding: true,
+  // The credentials file has a root access key of the first account.
+  onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },
+  token: { binding: ({ id, value }) => accessKeyBinding(id, value) },
+  files: 'none',
+  charges: toAccountOfRow,
+});
+
+const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const RANDOM_CHARACTERS = 16;
+
+/** Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for a proxy), then 16 base32 characters with 80 random bits. */
+export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
+  let id: string = prefix;
+  for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomInt(BASE32.length)];
+  return id;
+}
+
+/** Returns the binding of an access key's token. The engine recognises a root key by its empty `usage`. */
+export const accessKeyBinding = (
+  accessKeyId: string,
+  { account, user }: Pick<AccessKey, 'account' | 'user'>,
+): Binding => ({
+  kind: 'access-key-secret',
+  partition: PARTITION,
+  account,
+  region: '*',
+  keyId: accessKeyId,
+  materialId: '',
+  keySpec: '',
+  usage: user === undefined ? '' : 'user',
+  origin: '',
+});
+
+export interface NewAccessKey {
+  readonly accessKeyId: string;
+  /** To be shown once, and never stored or logged. */
+  readonly secret: string;
+  /** Creates the key when committed. */
+  readonly change: RowsChange;
+  readonly value: AccessKey;
+}
+
+/**
+ * Generates an access key for an account's root. The key exists only once the caller commits its `change`. Without a
+ * `creator`, it is marked as created by the operator.
+ */
+export const newRootAccessKey = (
+  engine: Engine,
+  clock: Clock,
+  account: AccountId,
+  name?: string,
+  creator?: Caller,
+): Promise<NewAccessKey> =>
+  newAccessKey(engine, clock, creator, {
+    account,
+    principal: rootArn(account),
+    type: 'Root',
+    ...(name !== undefined && { name }),
+  });
+
+/** Like `newRootAccessKey`, for a user. The id is random unless `accessKeyId` is given. */
+export const newUserAccessKey = (
+  engine: Engine,
+  clock: Clock,
+  user: User,
+  accessKeyId?: string,
+  creator?: Caller,
+): Promise<NewAccessKey> =>
+  newAccessKey(
+    engine,
+    clock,
+    creator,
+    { account: user.account, principal: entityArn('user', user), type: 'IAMUser', user: user.id },
+    accessKeyId,
+  );
+
+async function newAccessKey(
+  engine: Engine,
+  clock: Clock,
+  creator: Caller | undefined,
+  owner: Omit<AccessKey, 'status' | 'created' | 'token'>,
+  accessKeyId = newAccessKeyId(),
+): Promise<NewAccessKey> {
+  const binding = encodeBinding(accessKeyBinding(accessKeyId, owner));
+  const { token, secret } = await engine.call('createAccessKey', { binding });
+  const operatorCredential = creator === undefined ? accessKeyId : creator.operatorCredential;
+  const value: AccessKey = {
+    ...owner,
+    ...(operatorCredential && { operatorCredential }),
+    status: 'Active',
+    created: clock.now(),
+    token: Buffer.from(token).toString('base64'),
+  };
+  return { accessKeyId, secret, value, change: accessKeyTable.insert(accessKeyId, value) };
+}
+
+/**
+ * Returns the caller that an access key authenticates. `user` is the current row of the key's user. The principal id of
+ * a root user is its account id (IAM user guide, "CloudTrail userIdentity").
+ */
+export const callerOf = (accessKeyId: string, key: AccessKey, user?: User): Caller =>
+  Object.freeze({
+    type: key.type,
+    account: key.account,
+    arn: user === undefined ? key.principal : entityArn('user', user),
+    principalId: user?.id ?? key.account,
+    accessKeyId,
+    // A root key whose creator was not recorded counts as the operator's.
+    ...((key.operatorCredential !== undefined || key.type === 'Root') && {
+      operatorCredential: key.operatorCredential ?? accessKeyId,
+    }),
+  });

@@ -1,0 +1,76 @@
+/** Accounts are rows of the table `account`, keyed by id. Each is created with one root access key. */
+
+import { randomInt } from 'node:crypto';
+import type { Clock } from '../../../base/clock.ts';
+import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../../base/ids.ts';
+import type { Law } from '../../../custody/laws.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import { toAccountOfId } from '../database/charges.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { scanAll } from '../database/scan-all.ts';
+import { defineTable, joinChanges } from '../database/table.ts';
+import { type NewAccessKey, newRootAccessKey } from './access-keys.ts';
+
+export interface Account {
+  readonly id: AccountId;
+  readonly name: string;
+  /** IAM's account alias; null after it was deleted. */
+  readonly alias?: string | null;
+  /** The laws that the account has declared for itself. */
+  readonly laws?: readonly Law[];
+  /** The most bytes that the account may hold, or null for no limit. Without these two, the defaults apply. */
+  readonly storageLimit?: number | null;
+  /** The most HSMs that it may have in all Regions. */
+  readonly hsmLimit?: number;
+  /** While the account is suspended, the id of the restore that suspended it. */
+  readonly suspendedBy?: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+}
+
+export const accountTable = defineTable<Account>({
+  name: 'account',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  // The credentials file has a root access key of the first account.
+  onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+const IDS = 10 ** 12;
+
+/** Returns a random id other than `FIRST_ACCOUNT`. It does not check whether the id is taken. */
+export const newAccountId = (): AccountId =>
+  assertDefined(parseAccountId(String(randomInt(1, IDS)).padStart(12, '0')), 'account');
+
+export interface NewAccount {
+  readonly account: Account;
+  readonly accessKey: NewAccessKey;
+  /** Creates both rows; conflicts when the account exists. */
+  readonly change: RowsChange;
+}
+
+/** Returns the rows of a new account and its root access key, for the caller to commit. */
+export async function newAccount(
+  engine: Engine,
+  clock: Clock,
+  id: AccountId,
+  name: string,
+): Promise<NewAccount> {
+  const account: Account = { id, name, created: clock.now() };
+  const accessKey = await newRootAccessKey(engine, clock, id, 'first');
+  return { account, accessKey, change: joinChanges(accountTable.insert(id, account), accessKey.change) };
+}
+
+/** Returns undefined if the account does not exist. */
+export const getAccount = async (rows: Rows, id: AccountId): Promise<Account | undefined> =>
+  (await rows.get(accountTable, id))?.value;
+
+/** Returns all accounts, sorted by id. */
+export async function listAccounts(rows: Rows): Promise<readonly Account[]> {
+  return Array.fromAsync(scanAll(rows, accountTable, ''), ({ value }) => value);
+}

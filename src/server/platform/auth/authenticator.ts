@@ -1,0 +1,62 @@
+import type { Caller, Signature } from '../../../base/aws/call.ts';
+import type { AccountId, Region } from '../../../base/ids.ts';
+import type { HttpHead } from '../../../base/net/http-head.ts';
+
+import type { ANY_SIGNATURE, ChunkSeed } from './sigv4/chunk-signatures.ts';
+
+export interface Authenticated {
+  readonly caller: Caller;
+  readonly region: Region;
+  /** Absent if the request is not signed. */
+  readonly signature?: Signature;
+  /** Set if the caller has no account: the account that owns the resources and logs the call. */
+  readonly account?: AccountId;
+  /** Set if the body is sent in signed chunks: the start of their signature chain. */
+  readonly chunkSeed?: ChunkSeed | typeof ANY_SIGNATURE;
+}
+
+/** The authentication fields of a POST form. The signature covers the form's policy instead of the request. */
+export interface SignedForm {
+  /** The policy, exactly as it was signed. */
+  readonly text: string;
+  readonly algorithm: string;
+  readonly credential: string;
+  readonly date: string;
+  /** Hexadecimal. */
+  readonly signature: string;
+  readonly token: string | undefined;
+}
+
+/** A URL or form with Signature Version 2, which only S3 accepts. */
+export interface SignedV2 {
+  readonly accessKeyId: string;
+  readonly token: string | undefined;
+  /** The string to sign. */
+  readonly message: Buffer;
+  /** Base64. */
+  readonly signature: string;
+}
+
+/** Identifies the signer of a text, such as a form's policy. `head` belongs to its request. Rejects with ServiceError. */
+export interface FormAuthenticator {
+  authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;
+  /** The service MUST check the expiry, which is part of the message. */
+  authenticateV2(head: HttpHead, signed: SignedV2, region: Region): Promise<Caller>;
+}
+
+/**
+ * Identifies the sender of a request, or throws or rejects with ServiceError. `service` is the addressed service, as
+ * named in a credential scope. `payloadHash` is the hex SHA-256 of the body. For a streamed body it is the declared
+ * value, which the reader of the body MUST verify.
+ *
+ * `signedAt` MUST be set only to check a request again that was accepted before. The age of its signature is then judged
+ * at that time, but its credential must still be valid now.
+ */
+export interface Authenticator {
+  authenticate(
+    head: HttpHead,
+    service: string,
+    payloadHash: string,
+    signedAt?: number,
+  ): Authenticated | Promise<Authenticated>;
+}

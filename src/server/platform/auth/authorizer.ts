@@ -1,0 +1,30 @@
+/**
+ * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands and for
+ * Lockholm's own calls. All other calls are decided by policy-authorizer.ts.
+ */
+import type { Call, Target } from '../../../base/aws/call.ts';
+import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
+
+/** The service behind the operator's socket. Only callers of type Operator may use it. */
+export const OPERATOR_SERVICE = 'operator';
+
+export interface Authorizer {
+  /** Throws or rejects with AccessDeniedException unless the call is allowed to perform the target's action. */
+  authorize(call: Call<never>, target: Target): void | Promise<void>;
+}
+
+/** Restricts operators to the operator service, and all other callers to the resources of their own account. */
+export const ownerAuthorizer: Authorizer = {
+  authorize(call, { action, resource, account, unnamed }) {
+    const { caller } = call;
+    const forOperators = call.service === OPERATOR_SERVICE;
+    const allowed =
+      (caller.type === 'Operator') === forOperators && (forOperators || caller.account === account);
+    if (allowed) return;
+    if (unnamed !== undefined) throw deniedOrMissing(caller.arn, action, unnamed);
+    throw accessDenied(
+      `User: ${caller.arn} is not authorized to perform: ${action} on resource: ${resource} ` +
+        `because no resource-based policy allows the ${action} action`,
+    );
+  },
+};

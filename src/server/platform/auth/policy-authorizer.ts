@@ -1,0 +1,173 @@
+/**
+ * Authorises calls by the policies of the caller and the resource. Operator commands follow a fixed rule, which no
+ * tenant policy can change.
+ */
+
+import type {
+  Call,
+  Caller,
+  CallRecord,
+  ConditionValues,
+  GrantMatch,
+  Target,
+} from '../../../base/aws/call.ts';
+import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
+import { LruCache, MIB } from '../../../base/lru-cache.ts';
+import { BudgetExceeded } from '../../../base/scheduling/step-budget.ts';
+import type { AccessRequest, CompiledPolicy } from '../../../policy/compile.ts';
+import { compiledSize } from '../../../policy/compiled-size.ts';
+import { type Allowance, type Decision, decide, type Policies } from '../../../policy/decide.ts';
+import {
+  decidingStatements,
+  policyKindNames,
+  recordedAllowance,
+  recordedRefusal,
+} from '../../../policy/explain.ts';
+import { lowerCase } from '../../../policy/pattern.ts';
+import type { PolicyPrincipal } from '../../../policy/principal.ts';
+import type { Rows } from '../database/rows-contract.ts';
+import { type Authorizer, ownerAuthorizer } from './authorizer.ts';
+import { CallerPermissions, compile, type Permissions } from './permissions.ts';
+import { principalOf } from './principal-of.ts';
+import { requestContext, ValueIsPending } from './request-context.ts';
+
+/** Limits the allowing statements that are journalled for one call. DeleteObjects has one decision per object. */
+const MAX_ALLOWANCES = 16;
+const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
+
+type ResourceAttachment = 'key' | 'trust' | 'resource';
+
+const policyCache = () => new LruCache<CompiledPolicy>({ bytes: 64 * MIB, sizeOf: compiledSize });
+
+/**
+ * Evaluates policies, and records the deciding statements for the journal. Grants are looked up only after an implicit
+ * deny, so they never override an explicit one.
+ */
+export class PolicyAuthorizer implements Authorizer {
+  readonly #permissions: CallerPermissions;
+  /**
+   * Keyed by text, since most keys of an account have the same policy. Each type has its own cache: a statement without
+   * a Resource applies in a trust policy, but not in a key policy.
+   */
+  readonly #resourcePolicies = { key: policyCache(), trust: policyCache(), resource: policyCache() };
+  readonly #principals = new WeakMap<Caller, PolicyPrincipal>();
+
+  constructor(rows: Rows) {
+    this.#permissions = new CallerPermissions(rows);
+  }
+
+  authorize(call: Call<never>, target: Target): void | Promise<void> {
+    const { caller } = call;
+    if (target.needsNoPermission) return;
+    // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as on AWS.
+    if (caller.type === 'Operator' || (caller.type === 'AWSService' && caller.sourceArn === undefined))
+      return ownerAuthorizer.authorize(call, target);
+    const permissions = this.#permissions.get(caller);
+    if (permissions instanceof Promise) return permissions.then((later) => this.#decide(call, target, later));
+    return this.#decide(call, target, permissions);
+  }
+
+  #decide(
+    call: Call<never>,
+    target: Target,
+    permissions: Permissions,
+    loadedValues: ReadonlyMap<string, ConditionValues> = NOTHING_READ,
+    grant?: GrantMatch | 'none',
+  ): void | Promise<void> {
+    const request: AccessRequest = {
+      principal: this.#principalOf(call.caller),
+      action: lowerCase(target.action),
+      resource: target.resource,
+      context: requestContext(call, target, permissions.tags, loadedValues),
+      budget: call.budget,
+    };
+    const { policy, account: resourceAccount, policyIsRequired = false } = target;
+    const attachment = attachments.get(target.action.slice(0, 4)) ?? 'resource';
+    const policies: Policies = {
+      ...permissions,
+      ...(policy !== undefined && { resource: this.#resourcePolicy(policy, attachment) }),
+      ...(grant !== undefined && grant !== 'none' && { grant }),
+    };
+    try {
+      const decision = decide(request, { resourceAccount, policyIsRequired }, policies);
+      if (decision.outcome === 'allowed') {
+        recordAllowances(call.record, decision.by);
+        return;
+      }
+      if (decision.outcome === 'explicitDeny' || target.matchGrant === undefined || grant !== undefined) {
+        const { action, resource, account } = target;
+        const isForeign = account !== call.account;
+        call.record.refusal ??= {
+          action,
+          resource,
+          ...recordedRefusal(decision, request, policies, isForeign),
+        };
+        throw accessDeniedError(call.caller, target, decision, request, policies);
+      }
+      const grantMatch = target.matchGrant(call.caller);
+      const decideWithGrant = (found: GrantMatch | 'none' = 'none') =>
+        this.#decide(call, target, permissions, loadedValues, found);
+      return grantMatch instanceof Promise ? grantMatch.then(decideWithGrant) : decideWithGrant(grantMatch);
+    } catch (error) {
+      // A different error would reveal that the resource exists.
+      if (error instanceof BudgetExceeded && target.unnamed !== undefined)
+        throw deniedOrMissing(call.caller.arn, target.action, target.unnamed);
+      if (!(error instanceof ValueIsPending)) throw error;
+      return error.value.then((value) =>
+        this.#decide(call, target, permissions, new Map([...loadedValues, [error.key, value]]), grant),
+      );
+    }
+  }
+
+  #resourcePolicy(text: string, attachment: ResourceAttachment): CompiledPolicy {
+    const known = this.#resourcePolicies[attachment].get(text);
+    if (known !== undefined) return known;
+    const compiled = compile(text, 'resource policy', attachment);
+    this.#resourcePolicies[attachment].set(text, compiled);
+    return compiled;
+  }
+
+  #principalOf(caller: Caller): PolicyPrincipal {
+    let principal = this.#principals.get(caller);
+    if (principal === undefined) {
+      principal = principalOf(caller);
+      this.#principals.set(caller, principal);
+    }
+    return principal;
+  }
+}
+
+function recordAllowances({ allowedBy }: CallRecord, allowances: readonly Allowance[]): void {
+  for (const each of allowances) {
+    const statement = recordedAllowance(each);
+    if (allowedBy.length < MAX_ALLOWANCES && !allowedBy.includes(statement)) allowedBy.push(statement);
+  }
+}
+
+/** The type of the resource policy, by the action's service prefix. */
+const attachments: ReadonlyMap<string, ResourceAttachment> = new Map([
+  ['sts:', 'trust'],
+  ['kms:', 'key'],
+]);
+
+/** Uses AWS's wording (IAM user guide, "Troubleshoot access denied error messages"; observed responses). */
+function accessDeniedError(
+  { arn, type }: Caller,
+  { action, resource, unnamed }: Target,
+  decision: Exclude<Decision, { outcome: 'allowed' }>,
+  request: AccessRequest,
+  policies: Policies,
+) {
+  if (unnamed !== undefined) return deniedOrMissing(arn, action, unnamed);
+  // As on AWS, anonymous callers get no details.
+  if (type === 'Anonymous') return accessDenied('Access Denied');
+  const because =
+    decision.outcome === 'explicitDeny'
+      ? `with an explicit deny in ${article(policyKindNames[decidingStatements(decision, request, policies)[0]?.kind ?? 'identity'])}`
+      : `because no ${policyKindNames[decision.missing[0] ?? 'identity']} allows the ${action} action`;
+  return accessDenied(
+    `User: ${arn} is not authorized to perform: ${action} on resource: ${resource} ${because}`,
+  );
+}
+
+const article = (noun = ''): string => `${/^[aeiou]/.test(noun) ? 'an' : 'a'} ${noun}`;

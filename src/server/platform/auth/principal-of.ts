@@ -1,0 +1,31 @@
+import type { Caller } from '../../../base/aws/call.ts';
+import { anonymousCaller } from '../../../policy/caller.ts';
+import { type PolicyPrincipal, principalName } from '../../../policy/principal.ts';
+import { entityArn } from './directory/entity.ts';
+
+/** Key policies name the callers of all XKS proxies as this service, and one proxy by `aws:SourceArn`. */
+export const XKS_PRINCIPAL = 'xks.amazonaws.com';
+
+/** Returns the caller's ARN. For a role's session this is the role's full ARN (IAM user guide, "aws:PrincipalArn"). */
+export const principalArnOf = ({ type, account, arn, rolePath = '/' }: Caller): string =>
+  type === 'AssumedRole'
+    ? entityArn('role', { account, path: rolePath, name: arn.split('/')[1] ?? '' })
+    : arn;
+
+/** Converts a caller to the principal that statements are matched against, by ARN or unique id. */
+export function principalOf(caller: Caller): PolicyPrincipal {
+  const { type, account, arn, principalId, session } = caller;
+  const name = (text: string): string => principalName('AWS', text);
+  const source = session?.source ?? '';
+  // Trust policies name the provider. Its users have no account, so no other policy can give them access.
+  if (type === 'WebIdentityUser')
+    return { account: undefined, isRoot: false, names: [principalName('Federated', arn)], source: [] };
+  if (type === 'AWSService' || type === 'XksProxy')
+    return { account: undefined, isRoot: false, names: [principalName('Service', principalId)], source: [] };
+  if (type === 'Anonymous') return anonymousCaller.principal;
+  if (type === 'Root') return { account, isRoot: true, names: [name(arn)], source: [] };
+  if (type === 'IAMUser')
+    return { account, isRoot: false, names: [name(arn), name(principalId)], source: [] };
+  const sourceNames = type === 'AssumedRole' ? [name(principalArnOf(caller)), name(source)] : [name(source)];
+  return { account, isRoot: false, names: [name(arn), name(principalId)], source: sourceNames };
+}

@@ -1,0 +1,48 @@
+/** Finds the owner of credentials, before their signature is verified. All signature versions MUST use these checks. */
+
+import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Rows, Stored } from '../database/rows-contract.ts';
+import { type AccessKey, callerOf } from './access-keys.ts';
+import { userOrRoleTable, userTable } from './directory/entity.ts';
+import { type SessionKeys, sessionCaller } from './session.ts';
+
+export interface Signer {
+  readonly caller: Caller;
+  /** The MAC of the row of the user or role; absent for a root user. */
+  readonly userMac?: string;
+}
+
+/** Resolves with undefined if the key is inactive or its user was deleted. */
+export async function findKeySigner(
+  { id, value }: Stored<AccessKey>,
+  rows: Rows,
+): Promise<Signer | undefined> {
+  if (value.status !== 'Active') return undefined;
+  if (value.user === undefined) return { caller: callerOf(id, value) };
+  const user = await rows.get(userTable, value.user);
+  return user && { caller: callerOf(id, value, user.value), userMac: user.mac };
+}
+
+/** Resolves with undefined if the claims belong to another access key, or if their role or user was deleted. */
+export async function findSessionSigner(
+  accessKeyId: string,
+  claims: SessionClaims,
+  rows: Rows,
+): Promise<Signer | undefined> {
+  if (claims.accessKeyId !== accessKeyId) return undefined;
+  if (claims.source === '') return { caller: sessionCaller(claims, undefined) };
+  const source = await rows.get(userOrRoleTable, claims.source);
+  if (source?.value.account !== claims.account) return undefined;
+  return { caller: sessionCaller(claims, source.value), userMac: source.mac };
+}
+
+/** The parts that the verifiers of both signature versions use. */
+export interface SignatureParts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  /** Called for every request of a session, so that a revocation also ends cached sessions. */
+  readonly sessionKeys: () => SessionKeys;
+}

@@ -1,0 +1,48 @@
+/** Verifies Signature Version 2. Its HMAC key is the secret itself, so an engine checks every signature. */
+
+import type { Caller } from '../../../base/aws/call.ts';
+import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';
+import { accessKeyBinding, accessKeyTable } from './access-keys.ts';
+import type { SignedV2 } from './authenticator.ts';
+import { claimsBytes, decodeSession, isSessionLive } from './session.ts';
+import { expired, MalformedSessionToken, SignatureMismatch, unrecognized } from './signature-errors.ts';
+import { findKeySigner, findSessionSigner, type SignatureParts } from './signer.ts';
+
+/** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
+export const verifyV2 = (signed: SignedV2, parts: SignatureParts): Promise<Caller> =>
+  signed.token === undefined ? verifyAccessKey(signed, parts) : verifySession(signed, signed.token, parts);
+
+async function verifyAccessKey(
+  { accessKeyId, message, signature }: SignedV2,
+  { rows, engine }: SignatureParts,
+): Promise<Caller> {
+  const key = await rows.get(accessKeyTable, accessKeyId);
+  const signer = key && (await findKeySigner(key, rows));
+  if (key === undefined || signer === undefined) throw unrecognized();
+  const binding = encodeBinding(accessKeyBinding(accessKeyId, key.value));
+  const token = Buffer.from(key.value.token, 'base64');
+  const { valid } = await engine.call('verifySignatureV2', { binding, token, message, signature });
+  if (!valid) throw mismatch(message);
+  return signer.caller;
+}
+
+async function verifySession(
+  { accessKeyId, message, signature }: SignedV2,
+  token: string,
+  { rows, engine, clock, sessionKeys }: SignatureParts,
+): Promise<Caller> {
+  const claims = decodeSession(token);
+  if (claims === undefined) throw new MalformedSessionToken();
+  if (!isSessionLive(claims, sessionKeys(), clock.now())) throw expired();
+  const signer = await findSessionSigner(accessKeyId, claims, rows);
+  if (signer === undefined) throw unrecognized();
+  const request = { keyId: claims.key, claims: claimsBytes(token), message, signature };
+  if (!(await engine.call('verifySessionSignatureV2', request)).valid) throw mismatch(message);
+  return signer.caller;
+}
+
+/** Version 2 signs the values of headers as they are. Clients log errors, so keys and tokens are left out. */
+const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key):).*/gm;
+
+const mismatch = (message: Buffer) =>
+  new SignatureMismatch(message.toString().replace(SECRET_HEADER, '$1...'));

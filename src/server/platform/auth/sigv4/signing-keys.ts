@@ -1,0 +1,191 @@
+/**
+ * Caches the daily signing keys that an engine derives from access key secrets. A key enters the main cache only after
+ * it has verified a signature, so unauthenticated clients cannot evict keys in use. It is dropped at the end of the
+ * day, or when the access key's row changes.
+ *
+ * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is therefore
+ * rate-limited for scopes that have not had a valid signature.
+ */
+
+import { createSecretKey, type KeyObject } from 'node:crypto';
+import { DAY_MS } from '../../../../base/clock.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { LruCache, MIB, smallValue } from '../../../../base/lru-cache.ts';
+import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
+import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
+import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
+import type { Rows, Stored } from '../../database/rows-contract.ts';
+import type { Table } from '../../database/table.ts';
+import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys.ts';
+import { userOrRoleTable, userTable } from '../directory/entity.ts';
+import { claimsBytes, type KeyedClaims } from '../session.ts';
+import { findKeySigner, findSessionSigner, type Signer } from '../signer.ts';
+import type { Credential } from './authorization.ts';
+import { SKEW_MS } from './time.ts';
+
+export interface SigningKey extends Signer {
+  /** The MAC of the access key's row; empty for a session. */
+  readonly rowMac: string;
+  readonly key: KeyObject;
+}
+
+export type CredentialRow = Pick<AccessKey, 'token' | 'user'> & Partial<Pick<AccessKey, 'status'>>;
+
+/** The long-term credentials that a verifier accepts, by access key id. It accepts no other kind. */
+export interface CredentialKind<Row extends CredentialRow = CredentialRow> {
+  readonly table: Table<Row>;
+  binding(accessKeyId: string, row: Row): Binding;
+  /** Resolves with undefined if the credential may not sign. */
+  findSigner(row: Stored<Row>, rows: Rows): Promise<Signer | undefined>;
+}
+
+const accessKeys: CredentialKind<AccessKey> = {
+  table: accessKeyTable,
+  binding: accessKeyBinding,
+  findSigner: findKeySigner,
+};
+
+/** A caller is also kept as a principal and as the text for events, and the claims of a session can be large. */
+const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
+/** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
+const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
+
+/** Callers try `cached`, fall back to `load`, and call `cache` once the key has verified a signature. */
+export class SigningKeys {
+  readonly #rows: Rows;
+  readonly #engine: Engine;
+  readonly #kind: CredentialKind;
+  readonly #keys = new LruCache<SigningKey>({ bytes: 12 * MIB, sizeOf });
+  /** Derived keys that have not verified a signature yet. */
+  readonly #unverified = new LruCache<SigningKey>({ bytes: 2 * MIB, sizeOf });
+  /** Keys of sessions that have verified a signature, by credential scope and session token. */
+  readonly #sessions = new LruCache<SigningKey>({ bytes: 24 * MIB, sizeOf });
+  readonly #deriving = new Map<string, Promise<SigningKey | undefined>>();
+  /** The scopes (access key, Region and service) that have had a valid signature on any day. */
+  readonly #scopes = new LruCache<true>({ bytes: MIB, sizeOf: smallValue });
+  /** Rate limiters for new scopes, by access key id. */
+  readonly #limiters = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });
+  /** The end of the day for which the keys are valid. All are dropped then. */
+  #expiry = 0;
+
+  constructor(rows: Rows, engine: Engine, kind: CredentialKind = accessKeys) {
+    this.#kind = kind;
+    this.#rows = rows;
+    this.#engine = engine;
+  }
+
+  /** Returns the cached key, or undefined if it is missing or stale. */
+  cached(credential: Credential, now: number): SigningKey | undefined {
+    if (now > this.#expiry) this.#expireAll(now);
+    const known = this.#keys.get(credential.text);
+    if (known === undefined) return undefined;
+    const row = this.#rows.peek(this.#kind.table, credential.accessKeyId);
+    if (row?.mac === known.rowMac && this.#userIsSame(row.value, known)) return known;
+    this.#keys.delete(credential.text);
+    return undefined;
+  }
+
+  /** The cached caller is stale if its user was renamed, which changes the ARN, or deleted. */
+  #userIsSame({ user }: CredentialRow, { userMac }: SigningKey): boolean {
+    return user === undefined || this.#rows.peek(userTable, user)?.mac === userMac;
+  }
+
+  #expireAll(now: number): void {
+    this.#keys.clear();
+    this.#unverified.clear();
+    this.#sessions.clear();
+    this.#expiry = endOfDay(now);
+  }
+
+  /**
+   * Returns the signing key, or undefined if no active access key has this id. Rejects with ThrottlingException if the
+   * access key exceeds the rate limit for new scopes.
+   */
+  async load(credential: Credential, now: number): Promise<SigningKey | undefined> {
+    const { accessKeyId, text } = credential;
+    const row = await this.#rows.get(this.#kind.table, accessKeyId);
+    if (row === undefined || row.value.status === 'Inactive') return undefined;
+    const unverified = this.#unverified.get(text);
+    if (unverified?.rowMac === row.mac && this.#userIsSame(row.value, unverified)) return unverified;
+    const name = `${text} ${row.mac}`;
+    const running = this.#deriving.get(name);
+    if (running !== undefined) return running;
+    if (!this.#mayDerive(credential, now)) throw tooManyScopes();
+    const deriving = this.#derive(credential, row).finally(() => this.#deriving.delete(name));
+    this.#deriving.set(name, deriving);
+    return deriving;
+  }
+
+  /** Moves a key to the main cache. The key MUST have verified a signature. */
+  cache(credential: Credential, key: SigningKey): void {
+    this.#keys.set(credential.text, key);
+    this.#unverified.delete(credential.text);
+    this.#scopes.set(scopeOf(credential), true);
+  }
+
+  /** Resolves with undefined if the key's user was deleted. */
+  async #derive(credential: Credential, row: Stored<CredentialRow>): Promise<SigningKey | undefined> {
+    const signer = await this.#kind.findSigner(row, this.#rows);
+    if (signer === undefined) return undefined;
+    const { accessKeyId, date, regionText: region, service } = credential;
+    const binding = encodeBinding(this.#kind.binding(accessKeyId, row.value));
+    const token = Buffer.from(row.value.token, 'base64');
+    const reply = await this.#engine.call('signingKey', { binding, token, date, region, service });
+    const key = createSecretKey(reply.key);
+    reply.key.fill(0);
+    const made = { rowMac: row.mac, key, ...signer };
+    this.#unverified.set(credential.text, made);
+    return made;
+  }
+
+  /** Returns the cached key of a session, or undefined if it is missing or its role or user has changed. */
+  cachedSession(credential: Credential, token: string): SigningKey | undefined {
+    const known = this.#sessions.get(`${credential.text} ${token}`);
+    const source = known?.caller.session?.source ?? '';
+    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known?.userMac;
+    return isSame ? known : undefined;
+  }
+
+  cacheSession(credential: Credential, token: string, key: SigningKey): void {
+    this.#sessions.set(`${credential.text} ${token}`, key);
+  }
+
+  /**
+   * Derives a session's signing key from its token, which has these claims. Resolves with undefined if the token
+   * belongs to another access key, or if its role or user was deleted.
+   */
+  async loadSession(
+    credential: Credential,
+    token: string,
+    claims: KeyedClaims,
+  ): Promise<SigningKey | undefined> {
+    const signer = await findSessionSigner(credential.accessKeyId, claims, this.#rows);
+    if (signer === undefined) return undefined;
+    const { date, regionText: region, service } = credential;
+    const reply = await this.#engine.call('sessionSigningKey', {
+      keyId: claims.key,
+      claims: claimsBytes(token),
+      date,
+      region,
+      service,
+    });
+    const key = createSecretKey(reply.key);
+    reply.key.fill(0);
+    return { rowMac: '', key, ...signer };
+  }
+
+  /** Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes. */
+  #mayDerive(credential: Credential, now: number): boolean {
+    if (this.#scopes.get(scopeOf(credential)) !== undefined) return true;
+    return this.#limiters.getOrCreate(credential.accessKeyId, () => new TokenBucket(NEW_SCOPES)).take(now);
+  }
+}
+
+/** Returns when signatures of the current day can no longer be valid. */
+const endOfDay = (now: number): number => now - ((now - SKEW_MS) % DAY_MS) + DAY_MS;
+
+const scopeOf = ({ accessKeyId, regionText, service }: Credential): string =>
+  `${accessKeyId}/${regionText}/${service}`;
+
+const tooManyScopes = (): ServiceError =>
+  new ServiceError('ThrottlingException', 'Too many Regions are being used for the first time. Try again.');

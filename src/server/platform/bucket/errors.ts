@@ -1,0 +1,11 @@
+import { CodedError } from '../../../base/errors.ts';
+
+/**
+ * - `unavailable`: the store gave no usable answer, in spite of retries. A write may still have taken effect.
+ * - `refused`: the settings are wrong, or the store rejects the request. The message says what to check.
+ * - `missing`: the object does not exist.
+ * - `damaged`: the object is longer or shorter than the caller knows it to be, or it changed during a read.
+ */
+export class BucketError extends CodedError<'unavailable' | 'refused' | 'missing' | 'damaged'> {
+  override readonly name = 'BucketError';
+}

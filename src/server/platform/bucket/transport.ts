@@ -1,0 +1,284 @@
+/** Signed requests to a store that may fail, stall or lie. Every wait and every buffered reply is bounded. */
+import { createHash } from 'node:crypto';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
+import aws4 from 'aws4';
+import { messageOf } from '../../../base/errors.ts';
+import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/material.ts';
+import { Backoff } from '../../../base/processes/backoff.ts';
+import { printable } from '../../../base/text/printable.ts';
+import type { AwsCredentials } from './aws-files.ts';
+import { BucketError } from './errors.ts';
+import { parseXmlError, type S3Query, s3Path } from './s3-wire.ts';
+import { type BucketSettings, loadCredentials, parseBucketUrl } from './settings.ts';
+
+interface BucketAccess {
+  readonly credentials: AwsCredentials;
+  readonly ca: string | undefined;
+}
+
+export interface RetryLimits {
+  /** An attempt fails if the store makes no progress for this long. */
+  readonly stallMs: number;
+  /** The number of attempts in a row that may fail. */
+  readonly attempts: number;
+  /** No attempt begins later than this after the first failure. */
+  readonly giveUpMs: number;
+}
+
+export const defaultLimits: RetryLimits = { stallMs: 10_000, attempts: 8, giveUpMs: 25_000 };
+
+/** The least that counts as progress, so that a store cannot keep a request open by sending single bytes. */
+const PROGRESS_BYTES = 64 * 1024;
+const MAX_ERROR_BYTES = 64 * 1024;
+/** Credentials are read again after this time, so that they can be replaced without a restart. */
+const ACCESS_MS = 10_000;
+const TRANSIENT_STATUS = [408, 429, 500, 502, 503, 504];
+const TRANSIENT_CODES = [
+  'RequestTimeout',
+  'ConditionalRequestConflict',
+  'OperationAborted',
+  'IncompleteBody',
+];
+
+/** A request body and its SHA-256, which is signed so that the store rejects changed bytes. */
+export class Payload {
+  readonly chunks: Uint8Array[] = [];
+  size = 0;
+  readonly #hash = createHash('sha256');
+
+  add(chunk: Uint8Array): this {
+    this.chunks.push(chunk);
+    this.size += chunk.length;
+    this.#hash.update(chunk);
+    return this;
+  }
+
+  get sha256(): string {
+    return this.#hash.copy().digest('hex');
+  }
+}
+
+export interface BucketRequest {
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  /** Relative to the prefix. Absent for a request to the bucket. */
+  readonly key?: string;
+  readonly query?: S3Query;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Payload;
+  /** The statuses from 300 up that the caller handles. */
+  readonly accept?: readonly number[];
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class Transport {
+  readonly url: string;
+  readonly prefix: string;
+  readonly #bucket: string;
+  readonly #settings: BucketSettings;
+  readonly #limits: RetryLimits;
+  readonly #progress: (() => void) | undefined;
+  readonly #endpoint: URL;
+  readonly #protocol: typeof http | typeof https;
+  readonly #agent: http.Agent;
+  readonly #closed = new AbortController();
+  #credentials: { readonly until: number; readonly value: Promise<AwsCredentials> } | undefined;
+  #ca: TrustMaterial<string> | undefined;
+
+  constructor(settings: BucketSettings, limits: RetryLimits, progress?: () => void) {
+    this.#progress = progress;
+    ({ bucket: this.#bucket, prefix: this.prefix, url: this.url } = parseBucketUrl(settings.url));
+    this.#settings = settings;
+    this.#limits = limits;
+    this.#endpoint = new URL(settings.endpoint);
+    this.#protocol = this.#endpoint.protocol === 'https:' ? https : http;
+    this.#agent = new this.#protocol.Agent({ keepAlive: true });
+  }
+
+  /** Returns the URL of an object, for messages. */
+  nameOf(key?: string): string {
+    return key === undefined ? this.url : `${this.url}/${printable(key)}`;
+  }
+
+  /** Sends a request until it succeeds, and returns what `read` makes of the reply. If `read` throws, that is retried too. */
+  async call<T>(request: BucketRequest, read: (reply: IncomingMessage) => T | Promise<T>): Promise<T> {
+    const retry = this.retrier(request);
+    for (;;) {
+      let reply: IncomingMessage | undefined;
+      try {
+        reply = await this.send(request);
+        const result = await read(reply);
+        // Reading to the end frees the connection for the next request.
+        if (!reply.destroyed) await this.buffer(reply, MAX_ERROR_BYTES);
+        return result;
+      } catch (error) {
+        reply?.destroy();
+        await retry(error);
+      }
+    }
+  }
+
+  /** Returns a function that waits before the next attempt, or rejects if there is none. A BucketError is final. */
+  retrier({ method, key, signal }: BucketRequest): (error: unknown) => Promise<void> {
+    const backoff = new Backoff({ firstMs: 50, capMs: 2_000, stableMs: Infinity });
+    let [failures, deadline] = [0, Infinity];
+    return async (error) => {
+      signal?.throwIfAborted();
+      if (error instanceof BucketError) throw error;
+      deadline = Math.min(deadline, performance.now() + this.#limits.giveUpMs);
+      if (
+        ++failures >= this.#limits.attempts ||
+        performance.now() > deadline ||
+        this.#closed.signal.aborted
+      ) {
+        const message = `${method} ${this.nameOf(key)} at ${this.#endpoint.origin} failed: ${reasonOf(error)}`;
+        throw new BucketError('unavailable', message, error);
+      }
+      await sleep(backoff.next(0));
+    };
+  }
+
+  /** Makes one attempt. The caller MUST read or destroy the reply. */
+  async send(request: BucketRequest): Promise<IncomingMessage> {
+    const reply = await this.#exchange(request, await this.#loadAccess());
+    const status = reply.statusCode ?? 0;
+    if (status < 300 || (status !== 404 && request.accept?.includes(status))) return reply;
+    const { code = '', message = '' } = parseXmlError(await this.buffer(reply, MAX_ERROR_BYTES)) ?? {};
+    if (request.accept?.includes(status) && code !== 'NoSuchBucket') return reply;
+    const answer = printable(`${status} ${code} ${message}`.trim().slice(0, 300));
+    if (TRANSIENT_STATUS.includes(status) || TRANSIENT_CODES.includes(code)) throw new Error(answer);
+    throw new BucketError(
+      'refused',
+      `${this.#endpoint.origin} refused ${request.method} ${this.nameOf(request.key)} (${answer}). ${adviceFor(status, code)}`.trim(),
+    );
+  }
+
+  /** Yields a reply's body. Only the time spent waiting for the store counts as a stall, not that of a slow caller. */
+  async *chunks(reply: IncomingMessage): AsyncGenerator<Buffer> {
+    const iterator: AsyncIterator<Buffer> = reply[Symbol.asyncIterator]();
+    let [waited, received] = [0, 0];
+    try {
+      for (;;) {
+        const began = performance.now();
+        const timer = setTimeout(() => reply.destroy(stalled()), Math.max(1, this.#limits.stallMs - waited));
+        const next = await iterator.next().finally(() => clearTimeout(timer));
+        if (next.done) return;
+        waited += performance.now() - began;
+        received += next.value.length;
+        if (received >= PROGRESS_BYTES) {
+          [waited, received] = [0, 0];
+          this.#progress?.();
+        }
+        if (waited > this.#limits.stallMs) throw stalled();
+        yield next.value;
+      }
+    } finally {
+      reply.destroy();
+    }
+  }
+
+  /** Returns a reply's body. Rejects if it is longer than `maxBytes`. */
+  async buffer(reply: IncomingMessage, maxBytes: number): Promise<Buffer> {
+    const chunks: Buffer[] = [];
+    let size = 0;
+    for await (const chunk of this.chunks(reply)) {
+      size += chunk.length;
+      if (size > maxBytes) throw new Error('the reply is too large');
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
+  }
+
+  close(): void {
+    this.#closed.abort();
+    this.#agent.destroy();
+    this.#ca?.close();
+  }
+
+  async #loadAccess(): Promise<BucketAccess> {
+    const { ca, url } = this.#settings;
+    if (this.#credentials === undefined || this.#credentials.until < performance.now())
+      this.#credentials = { until: performance.now() + ACCESS_MS, value: loadCredentials(this.#settings) };
+    if (ca !== null && !this.#closed.signal.aborted)
+      this.#ca ??= new TrustMaterial(authoritiesFile(`The CA for ${url} in`, ca));
+    const credentials = await this.#credentials.value;
+    if (this.#ca && this.#ca.validity === undefined)
+      throw new BucketError('refused', `${this.#ca.rejection}.`);
+    return { credentials, ca: this.#ca?.current };
+  }
+
+  #exchange(request: BucketRequest, { credentials, ca }: BucketAccess): Promise<IncomingMessage> {
+    this.#closed.signal.throwIfAborted();
+    const { method, key, query, body = new Payload(), signal } = request;
+    const { path, headers } = aws4.sign(
+      {
+        service: 's3',
+        region: this.#settings.region,
+        method,
+        host: this.#endpoint.host,
+        path: s3Path(this.#bucket, key === undefined ? undefined : this.prefix + key, query),
+        headers: {
+          ...request.headers,
+          ...((method === 'PUT' || method === 'POST') && { 'Content-Length': body.size }),
+          'X-Amz-Content-Sha256': body.sha256,
+        },
+      },
+      credentials,
+    );
+    const { stallMs } = this.#limits;
+    return new Promise((resolve, reject) => {
+      const options = { method, path, headers, ca, signal, agent: this.#agent, timeout: stallMs };
+      const call = this.#protocol.request(this.#endpoint, options);
+      const stop = () => call.destroy(stalled());
+      const deadline = setTimeout(stop, stallMs * (2 + body.size / PROGRESS_BYTES));
+      call.on('timeout', stop).on('error', reject);
+      call.on('close', () => {
+        clearTimeout(deadline);
+        reject(new Error('the connection closed'));
+      });
+      call.on('response', (reply) => {
+        clearTimeout(deadline);
+        call.off('timeout', stop);
+        // A store that answers before it has the body may never read the rest.
+        reply.on('close', () => call.writableFinished || call.destroy());
+        resolve(reply);
+      });
+      if (this.#progress !== undefined && body.size > PROGRESS_BYTES)
+        return void writeInSteps(call, body, this.#progress);
+      for (const chunk of body.chunks) call.write(chunk);
+      call.end();
+    });
+  }
+}
+
+/** Chunks that are written together complete together, so each waits for the one before. */
+async function writeInSteps(call: http.ClientRequest, body: Payload, progress: () => void): Promise<void> {
+  for (const chunk of body.chunks) {
+    if (await new Promise((resolve) => call.write(chunk, resolve))) return;
+    if (chunk.length >= PROGRESS_BYTES) progress();
+  }
+  call.end();
+}
+
+const stalled = (): Error => new Error('the store stalled');
+
+const UNTRUSTED = /^(?:UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT)|(?:DEPTH_ZERO_)?SELF_SIGNED_CERT)/;
+
+/** Describes a failed attempt. Node's own words for TLS failures name flags and source files that operators cannot use. */
+function reasonOf(error: unknown): string {
+  const code = String((error as NodeJS.ErrnoException).code);
+  if (UNTRUSTED.test(code))
+    return 'its certificate is not from a trusted authority; name the right one with --objects-ca or --backup-ca';
+  if (code === 'EPROTO') return 'the TLS handshake failed; check that this port serves HTTPS';
+  return printable(messageOf(error) || code);
+}
+
+function adviceFor(status: number, code: string): string {
+  if (status === 400 && code === '')
+    return 'Check that the endpoint is an S3 store, and whether it needs https://.';
+  if (code === 'NoSuchBucket') return 'Create the bucket first.';
+  if (code === 'RequestTimeTooSkewed') return 'Check the clocks of both machines.';
+  if (status === 401 || status === 403) return 'Check the credentials and their permissions.';
+  return status < 400 || code === 'AuthorizationHeaderMalformed' ? 'Check the endpoint and the Region.' : '';
+}

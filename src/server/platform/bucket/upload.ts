@@ -1,0 +1,180 @@
+/** Writes of objects: one request up to a part's size, and S3's multipart upload above it. */
+
+import { randomUUID } from 'node:crypto';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import { currentParty } from '../../../base/scheduling/party.ts';
+import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
+import { BucketError } from './errors.ts';
+import { type BucketRequest, Payload, type Transport } from './transport.ts';
+
+/** Clients of S3 send parts of 8 MiB. With the overhead of encryption, each still needs only one request. */
+export const PART_BYTES = 8 * 1024 ** 2 + 256 * 1024;
+const MAX_PARTS = 10_000;
+const PARTS_IN_FLIGHT = 3;
+/** An upload buffers this much outside the budget, so that small objects never wait for large ones. */
+const UNBUDGETED_BYTES = 256 * 1024;
+const BUDGET_WAIT_MS = 60_000;
+const PARTY_SHARE = 3 / 4;
+const MAX_REPLY_BYTES = 64 * 1024;
+/** A random value for each write. If an answer is lost, it shows whether the stored object is this write's. */
+const WRITE_ID = 'x-amz-meta-write-id';
+
+export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+export interface WriteOptions {
+  /** Leaves an existing object as it is (`If-None-Match: *`). */
+  readonly ifAbsent?: boolean;
+  /** Receives the chunks that the store has acknowledged. They may then be reused, but only for other ciphertext. */
+  readonly onSent?: (chunks: readonly Uint8Array[]) => void;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Limits the parts that all uploads of a client keep in memory. */
+export class PartBudget {
+  readonly #parts: FairQueue;
+
+  constructor(bytes: number) {
+    const parts = Math.max(1, Math.floor(bytes / PART_BYTES));
+    // A client that sends slowly holds its parts for as long as it likes.
+    this.#parts = new FairQueue(parts, { slots: Math.ceil(parts * PARTY_SHARE) });
+  }
+
+  /** Resolves with the function that returns the part to the budget. Rejects with `unavailable` after a minute. */
+  acquire(): Promise<() => void> {
+    const entering = Promise.resolve(this.#parts.enter(currentParty()));
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        void entering.then((release) => release());
+        reject(new BucketError('unavailable', 'Too many uploads to the bucket are in progress.'));
+      }, BUDGET_WAIT_MS);
+      void entering.then(resolve).finally(() => clearTimeout(timer));
+    });
+  }
+}
+
+/** One write of one object. */
+export class Upload {
+  readonly #transport: Transport;
+  readonly #target: Pick<BucketRequest, 'signal'> & { readonly key: string };
+  readonly #condition: Readonly<Record<string, string>>;
+  readonly #metadata = { 'Content-Type': 'application/octet-stream', [WRITE_ID]: randomUUID() };
+  readonly #etags: Promise<string>[] = [];
+  readonly #onSent: WriteOptions['onSent'];
+  #uploadId: string | undefined;
+
+  constructor(transport: Transport, key: string, { ifAbsent, signal, onSent }: WriteOptions) {
+    this.#onSent = onSent;
+    this.#transport = transport;
+    this.#target = { key, signal };
+    this.#condition = ifAbsent ? { 'If-None-Match': '*' } : {};
+  }
+
+  /** Resolves with false if the condition failed. */
+  async run(chunks: Chunks, budget: PartBudget): Promise<boolean> {
+    let part = new Payload();
+    let release: (() => void) | undefined;
+    let isStored = false;
+    try {
+      for await (const chunk of chunks) {
+        for (let at = 0; at < chunk.length; ) {
+          if (part.size === PART_BYTES) {
+            await this.#beginPart(part, release);
+            [part, release] = [new Payload(), undefined];
+          }
+          const piece = chunk.subarray(at, at + PART_BYTES - part.size);
+          if (part.size + piece.length > UNBUDGETED_BYTES) release ??= await budget.acquire();
+          part.add(piece);
+          at += piece.length;
+        }
+      }
+      if (this.#uploadId === undefined) return await this.#put(part);
+      await this.#beginPart(part, undefined);
+      isStored = await this.#complete();
+      return isStored;
+    } finally {
+      await Promise.allSettled(this.#etags);
+      release?.();
+      if (!isStored) await this.#abort();
+    }
+  }
+
+  async #put(body: Payload): Promise<boolean> {
+    const headers = { ...this.#metadata, ...this.#condition };
+    const request = { ...this.#target, method: 'PUT', headers, body, accept: [412] } as const;
+    const isStored = await this.#transport.call(request, (reply) => reply.statusCode !== 412);
+    this.#onSent?.(body.chunks);
+    return isStored || this.#isOwn();
+  }
+
+  /** Resolves once the part is on its way. `release` is called when it has arrived, unless this rejects. */
+  async #beginPart(body: Payload, release: (() => void) | undefined): Promise<void> {
+    if (this.#etags.length === MAX_PARTS)
+      throw new BucketError('refused', `${this.#transport.nameOf(this.#target.key)} is too large.`);
+    this.#uploadId ??= await this.#create();
+    await this.#etags.at(-PARTS_IN_FLIGHT);
+    const query = { partNumber: String(this.#etags.length + 1), uploadId: this.#uploadId };
+    const etag = this.#transport.call({ ...this.#target, method: 'PUT', query, body }, ({ headers }) => {
+      if (!headers.etag || headers.etag.length > 256) throw new Error('the reply has no ETag');
+      return headers.etag;
+    });
+    // The rejection is reported when the ETag is awaited.
+    etag
+      .then(
+        () => this.#onSent?.(body.chunks),
+        () => {},
+      )
+      .then(release);
+    this.#etags.push(etag);
+  }
+
+  #create(): Promise<string> {
+    const request = {
+      ...this.#target,
+      method: 'POST',
+      query: { uploads: '' },
+      headers: this.#metadata,
+    } as const;
+    return this.#transport.call(request, async (reply) => {
+      const body = await this.#transport.buffer(reply, MAX_REPLY_BYTES);
+      const id = parseXml(body, 'InitiateMultipartUploadResult').one('UploadId')?.text;
+      if (!id) throw new Error('the reply has no upload id');
+      return id;
+    });
+  }
+
+  async #complete(): Promise<boolean> {
+    const Part = (await Promise.all(this.#etags)).map((ETag, i) => ({ PartNumber: String(i + 1), ETag }));
+    const request: BucketRequest = {
+      ...this.#target,
+      method: 'POST',
+      query: { uploadId: this.#uploadId },
+      headers: { 'Content-Type': 'application/xml', ...this.#condition },
+      body: new Payload().add(Buffer.from(writeXml('CompleteMultipartUpload', { Part }))),
+      accept: [404, 412],
+    };
+    const status = await this.#transport.call(request, async (reply) => {
+      // A completion can fail after its status 200 was sent.
+      if (reply.statusCode === 200)
+        parseXml(await this.#transport.buffer(reply, MAX_REPLY_BYTES), 'CompleteMultipartUploadResult');
+      return reply.statusCode;
+    });
+    if (status === 200 || (await this.#isOwn())) return true;
+    if (status === 412) return false;
+    throw new BucketError(
+      'unavailable',
+      `The store lost the upload of ${this.#transport.nameOf(this.#target.key)}.`,
+    );
+  }
+
+  #isOwn(): Promise<boolean> {
+    const request = { ...this.#target, method: 'HEAD', accept: [404] } as const;
+    return this.#transport.call(request, ({ headers }) => headers[WRITE_ID] === this.#metadata[WRITE_ID]);
+  }
+
+  /** If this fails too, the parts remain until a lifecycle rule of the store removes them. */
+  async #abort(): Promise<void> {
+    if (this.#uploadId === undefined) return;
+    const request = { method: 'DELETE', key: this.#target.key, query: { uploadId: this.#uploadId } } as const;
+    await this.#transport.call(request, () => {}).catch(() => {});
+  }
+}

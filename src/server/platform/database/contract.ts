@@ -1,0 +1,233 @@
+/**
+ * The interface of a store. It fits SQLite (one server for a data folder) and PostgreSQL (many nodes); each
+ * implementation MUST pass the acceptance suite in test/server/platform/database/suite.ts. All writes go through `commit`. There is no
+ * transaction callback, so callers compute MACs before they commit.
+ *
+ * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
+ * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
+ */
+import { CodedError } from '../../../base/errors.ts';
+
+/** The number of commits that the change feed retains. */
+export const KEEP_CHANGES = 100_000;
+/** How long a call waits for a database that does not answer. */
+export const DATABASE_WAIT_MS = 5000;
+
+/** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
+export type TableName = string;
+
+export interface RowRef {
+  readonly table: TableName;
+  readonly id: string;
+}
+export interface Row extends RowRef {
+  readonly version: number;
+  readonly content: Uint8Array;
+  /** Engine MAC over table, id, version and content; empty where the table carries none. */
+  readonly mac: Uint8Array;
+}
+
+/** An event that is stored in the transaction of the rows that it describes. */
+export interface CommitEvent {
+  readonly id: string;
+  readonly envelope: Uint8Array;
+  readonly body: Uint8Array;
+  /** The events of the same call for other accounts. */
+  readonly copies?: readonly CommitEvent[];
+}
+
+/** Events in the form in which they wait for numbering: docs/internals/formats/journal-blocks.md, "Batches". */
+export interface LogBatch {
+  /** PostgreSQL chooses the id itself. SQLite is given one, because it shares the ids with the spool. */
+  readonly id?: bigint;
+  readonly data: Uint8Array;
+  readonly mac: Uint8Array;
+}
+
+/** The state in which a commit must find a row. */
+export interface RowState extends RowRef {
+  /** 0 if the row must not exist. */
+  readonly version: number;
+  /** The row's MAC in base64. Versions restart after a deletion, so only the MAC identifies the row that was read. */
+  readonly mac?: string | undefined;
+}
+
+/** The ids that begin with `prefix`. Both bounds are exclusive, and begin with `prefix` too. */
+export interface IdRange {
+  readonly prefix: string;
+  readonly after?: string | undefined;
+  readonly before?: string | undefined;
+}
+export interface RowRange extends IdRange {
+  readonly table: TableName;
+}
+
+/** The quantities that the ledger counts: docs/internals/decisions/ledger.md. */
+export interface Amounts {
+  readonly rowCount: number;
+  readonly rowBytes: number;
+  /** The sizes of objects and other files, before encryption. */
+  readonly contentBytes: number;
+  /** The sizes of volumes and snapshots, whether or not their blocks have been written. */
+  readonly provisionedBytes: number;
+  readonly processes: number;
+}
+
+export interface AccountUsage extends Amounts {
+  readonly account: string;
+}
+
+/**
+ * The amounts of some rows of one table. The rows inside a bucket do not name its owner, so their `account` is empty.
+ * The entry of the bucket's own row has both names, and all others have an empty `bucket`.
+ */
+export interface LedgerEntry extends AccountUsage {
+  readonly bucket: string;
+  readonly table: TableName;
+}
+
+export interface StoreChange {
+  /** Conditions on rows that the change does not write. */
+  readonly expect?: readonly RowState[];
+  /** Ranges that must have no rows before the change, except those that it deletes. */
+  readonly expectEmpty?: readonly RowRange[];
+  /** A row of version n expects version n - 1, with the MAC `replaces`. */
+  readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
+  readonly delete?: readonly RowState[];
+  /**
+   * Replaces the MAC of each row that still has the MAC `replaces`. Versions and the change feed stay as they are, so
+   * every cache and the next backup MUST start from scratch.
+   */
+  readonly newMacs?: readonly (RowRef & Readonly<Record<'mac' | 'replaces', Uint8Array>>)[];
+  /**
+   * Rows that were changed from outside. They stay as they are, but the change feed names them with version 0, so that
+   * caches and the next backup read them again.
+   */
+  readonly announce?: readonly RowRef[];
+  /** The store adds these to its ledger. That has no condition, so it causes no conflict. */
+  readonly entries?: readonly LedgerEntry[];
+  /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
+  readonly event?: CommitEvent;
+  readonly copies?: readonly CommitEvent[];
+  /** The store inserts it in the transaction of the rows. */
+  readonly batch?: LogBatch;
+}
+
+/** Returns the states that a change requires of the rows that it names. */
+export const expectedStates = ({
+  expect = [],
+  put = [],
+  delete: deleted = [],
+}: StoreChange): readonly RowState[] => [
+  ...expect,
+  ...put.map(({ table, id, version, replaces }) => ({ table, id, version: version - 1, mac: replaces })),
+  ...deleted,
+];
+
+/** Whether a stored row, or its absence, is what a change expects. */
+export function isInState(
+  row: Pick<Row, 'version' | 'mac'> | undefined,
+  { version, mac }: RowState,
+): boolean {
+  if (row === undefined) return version === 0;
+  return row.version === version && (mac === undefined || Buffer.from(mac, 'base64').equals(row.mac));
+}
+
+/** All events of a change, in the order in which they are written. */
+export const eventsOf = ({ event, copies = [] }: StoreChange): readonly CommitEvent[] =>
+  event === undefined ? copies : [event, ...copies];
+
+/** `position` counts commits in commit order, as a decimal string. */
+export interface CommitResult {
+  readonly position: string;
+}
+
+export interface ChangeEntry extends RowRef {
+  readonly position: string;
+  /** 0 when the row was deleted. */
+  readonly version: number;
+}
+
+export interface ScanOptions {
+  /** Exclusive: ids after this one, compared by bytes. */
+  readonly after?: string;
+  readonly limit: number;
+}
+
+export interface CutFacts {
+  readonly position: string;
+  /** The earliest position that the change feed can be read from. */
+  readonly feedStart: string;
+  readonly schema: number;
+}
+
+export interface StoreCut extends CutFacts {
+  /**
+   * Returns the next page of all rows, or of those that changed after the position `since`, with version 0 for a
+   * deleted row. An empty page is the end.
+   */
+  next(since?: string): Promise<readonly Row[]>;
+  ledger(): Promise<readonly LedgerEntry[]>;
+  /** Erasures wait for this. */
+  close(): Promise<void>;
+}
+
+export interface Store {
+  get(table: TableName, id: string): Promise<Row | undefined>;
+  /** Returns those of the rows that exist. All MUST be read from one snapshot. */
+  getTogether(refs: readonly RowRef[]): Promise<readonly Row[]>;
+  /** Rows whose id begins with `prefix`, in byte order. */
+  scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
+  /** Returns how many rows a scan without limit would find. */
+  count(table: TableName, prefix: string): Promise<number>;
+  /** Sums the ledger for one account, or for each. An account without entries is left out. */
+  usage(account?: string): Promise<readonly AccountUsage[]>;
+  /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold. */
+  commit(change: StoreChange): Promise<CommitResult>;
+  /**
+   * Returns the change feed after `position` ('0' for the beginning), in commit order. The entries of a commit share
+   * its position and are never split, so the result can exceed `limit`. A commit without rows has no entry. Rejects
+   * with `pruned` if `position` is too old, or is ahead of the feed because an older store was restored. The reader
+   * MUST then drop its cache.
+   */
+  changes(position: string, limit: number): Promise<readonly ChangeEntry[]>;
+  /** Returns the position of the last commit. */
+  position(): Promise<string>;
+  /**
+   * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of the domain
+   * key as well.
+   */
+  erase(): Promise<'erased' | 'pending'>;
+  /**
+   * Returns a view of this instant while the store stays in use. It MUST see the writes that were called before it, and
+   * none that are called after it.
+   */
+  cut(): Promise<StoreCut>;
+  close(): Promise<void>;
+}
+
+/**
+ * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
+ * `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
+ * `pruned`: see `changes`. `unavailable`: anything else; the change
+ * may or may not have been applied, so reread the rows.
+ */
+export type StoreErrorCode =
+  | 'conflict'
+  | 'full'
+  | 'corrupt'
+  | 'earlier-schema'
+  | 'newer-schema'
+  | 'pruned'
+  | 'unavailable';
+
+/** A store failure, with a code that is the same for every database. */
+export class StoreError extends CodedError<StoreErrorCode> {
+  override readonly name = 'StoreError';
+}
+
+/** PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a setting is wrong. */
+export class DatabaseDownError extends StoreError {}
+
+export const isDatabaseDown = (error: unknown): boolean =>
+  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));

@@ -1,0 +1,77 @@
+/** Computes and verifies row MACs in the engine, because only the engine has the key. */
+import { createSecretKey } from 'node:crypto';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Row } from './contract.ts';
+import type { LogAuthenticator, MacFacts } from './rows-contract.ts';
+
+const ROWS = 500;
+/** Half the maximum frame size. A larger row is sent in a message of its own. */
+const BYTES = 512 * 1024;
+
+/** Returns an authenticator that batches the rows of one event loop turn into messages of bounded count and size. */
+export function engineAuthenticator(engine: Engine): LogAuthenticator {
+  const macs = new QuestionBatcher(async (rows: readonly MacFacts[]) => {
+    const reply = await engine.call('authenticateRows', { rows });
+    // A reply is a view of a frame that is reused, so copy it.
+    return reply.macs.map((mac) => Uint8Array.from(mac));
+  });
+  const answers = new QuestionBatcher(
+    async (rows: readonly (MacFacts & Pick<Row, 'mac'>)[]) =>
+      (await engine.call('verifyRows', { rows })).valid,
+  );
+  return {
+    authenticate: (rows) => macs.ask(rows),
+    verify: (rows) => answers.ask(rows),
+    writerKeys: async (name) =>
+      (await engine.call('writerKeys', { name })).keys.map((key) => createSecretKey(key)),
+  };
+}
+
+interface PendingQuestion<Question, Answer> {
+  readonly question: Question;
+  readonly resolve: (answer: Answer) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+class QuestionBatcher<Question extends { readonly content: Uint8Array }, Answer> {
+  readonly #send: (questions: readonly Question[]) => Promise<readonly Answer[]>;
+  #waiting: PendingQuestion<Question, Answer>[] = [];
+
+  constructor(send: (questions: readonly Question[]) => Promise<readonly Answer[]>) {
+    this.#send = send;
+  }
+
+  ask(questions: readonly Question[]): Promise<readonly Answer[]> {
+    return Promise.all(questions.map((question) => this.#one(question)));
+  }
+
+  #one(question: Question): Promise<Answer> {
+    if (this.#waiting.length === 0) setImmediate(() => this.#flush());
+    return new Promise((resolve, reject) => this.#waiting.push({ question, resolve, reject }));
+  }
+
+  #flush(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (let at = 0; at < waiting.length; ) {
+      let size = 0;
+      let end = at;
+      for (; end < waiting.length && end - at < ROWS; end += 1) {
+        size += waiting[end]?.question.content.length ?? 0;
+        if (size > BYTES && end > at) break;
+      }
+      void this.#ask(waiting.slice(at, end));
+      at = end;
+    }
+  }
+
+  async #ask(batch: readonly PendingQuestion<Question, Answer>[]): Promise<void> {
+    try {
+      const answers = await this.#send(batch.map(({ question }) => question));
+      if (answers.length !== batch.length) throw new Error('the engine returned the wrong number of rows');
+      for (const [i, answer] of answers.entries()) batch[i]?.resolve(answer);
+    } catch (error) {
+      for (const { reject } of batch) reject(error);
+    }
+  }
+}

@@ -1,0 +1,36 @@
+/** Erases deleted rows from the store's files, and reports failures to the operator. */
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
+import { type Store, StoreError } from './contract.ts';
+
+export interface Eraser {
+  /** Concurrent calls share one run. A failure is logged before the call rejects. */
+  readonly erase: () => Promise<void>;
+  /** Returns why the last run failed, or undefined if it did not. */
+  readonly problem: () => string | undefined;
+}
+
+/** An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure is retried. */
+export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
+  let problem = existsSync(failedPath)
+    ? 'it failed before the last restart; see the server’s output'
+    : undefined;
+  const erase = coalesceRuns(async () => {
+    try {
+      await store.erase();
+      if (problem !== undefined) await rm(failedPath, { force: true });
+      problem = undefined;
+    } catch (error) {
+      problem = error instanceof StoreError ? error.message : 'an internal error; see the server’s output';
+      log('erasure-failed', { problem, ...errorOrigin(error) });
+      await replaceFileDurably(failedPath, '', 0o600).catch((cause: unknown) =>
+        log('erasure-failure-not-stored', errorOrigin(cause)),
+      );
+      throw error;
+    }
+  });
+  return { erase, problem: () => problem };
+}

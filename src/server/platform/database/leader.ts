@@ -1,0 +1,135 @@
+/**
+ * One node, the leader, does the background work (docs/internals/decisions/several-nodes.md). Calls never need it.
+ *
+ * The term is carried by the asynchronous context. Every commit that the work causes therefore requires the term, through
+ * whichever object it is made. A leader that was frozen and replaced changes nothing when it thaws.
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { isConflict } from './conflict.ts';
+import { isInState, type RowState, type Store, StoreError } from './contract.ts';
+import { withCommit } from './with-commit.ts';
+
+/** One uninterrupted period in which this node leads. */
+export interface Term {
+  /** Aborts when the term ends, or when the work is stopped. */
+  readonly signal: AbortSignal;
+  /** Runs `work` in this term. Only work that an outside event starts, such as a call or a listener, needs it. */
+  run<T>(work: () => T): T;
+  /** Rejects with StoreError if another node leads. Await it just before an effect outside the database. */
+  confirm(): Promise<void>;
+}
+
+/** Starts timers and loops, and returns a function that stops them and waits for them. It MUST NOT throw. */
+export type LeaderWork = (term: Term) => () => MaybePromise<unknown>;
+
+export interface Leader {
+  readonly isLeading: boolean;
+  /**
+   * Starts `work` whenever this node becomes the leader, and stops it when the term ends. Once another node leads, the
+   * work's commits reject with StoreError `unavailable`. Returns a function that stops the work for good.
+   */
+  whileLeading(work: LeaderWork): () => Promise<void>;
+}
+
+/** The row that commits require, and the error message for when it has changed. */
+interface RequiredRow {
+  row: RowState | undefined;
+  readonly lost: string;
+}
+
+const currentTerm = new AsyncLocalStorage<RequiredRow | undefined>();
+const DEPOSED = 'this node is no longer the leader';
+
+/** Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not affected. */
+export async function whileHolding(row: RowState, lost: string, work: () => Promise<void>): Promise<void> {
+  const held: RequiredRow = { row, lost };
+  try {
+    await currentTerm.run(held, work);
+  } finally {
+    held.row = undefined;
+  }
+}
+
+/** Runs `work` without the caller's term. Use it for what the leader's work may start, but every node needs. */
+export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, work);
+
+/** Returns a store whose commits require the term in which they are made, if there is one. */
+export function fenceCommits(store: Store): Store {
+  return withCommit(store, async (change) => {
+    const { row: term, lost } = currentTerm.getStore() ?? {};
+    if (term === undefined) return store.commit(change);
+    try {
+      return await store.commit({ ...change, expect: [...(change.expect ?? []), term] });
+    } catch (error) {
+      // Callers retry or ignore conflicts, so the loss of the term must be another error.
+      if (isConflict(error)) await requireTerm(store, term, lost);
+      throw error;
+    }
+  });
+}
+
+async function requireTerm(store: Pick<Store, 'get'>, term: RowState, lost = DEPOSED): Promise<void> {
+  if (!isInState(await store.get(term.table, term.id), term)) throw new StoreError('unavailable', lost);
+}
+
+type TermFence = Omit<Term, 'signal'>;
+
+/** Starts and stops the leader's work as terms begin and end. */
+export class Leadership implements Leader {
+  /** Maps each work to the function that stops it, while it runs. */
+  readonly #works = new Map<{ readonly work: LeaderWork }, (() => Promise<void>) | undefined>();
+  #fence: TermFence | undefined;
+
+  /** Returns the leader of a store that has one server. It always leads, and adds nothing to commits. */
+  static sole(): Leadership {
+    const leadership = new Leadership();
+    leadership.#fence = { run: (work) => work(), confirm: async () => undefined };
+    return leadership;
+  }
+
+  get isLeading(): boolean {
+    return this.#fence !== undefined;
+  }
+
+  whileLeading(work: LeaderWork): () => Promise<void> {
+    const entry = { work };
+    this.#works.set(entry, this.#fence && start(work, this.#fence));
+    return async () => {
+      const stop = this.#works.get(entry);
+      this.#works.delete(entry);
+      await stop?.();
+    };
+  }
+
+  /** Begins a term, which lasts while the store has the row `term`. The previous term MUST have ended. */
+  begin(store: Pick<Store, 'get'>, term: RowState): void {
+    const fence: TermFence = {
+      run: (work) => currentTerm.run({ row: term, lost: DEPOSED }, work),
+      confirm: () => requireTerm(store, term),
+    };
+    this.#fence = fence;
+    for (const entry of [...this.#works.keys()]) this.#works.set(entry, start(entry.work, fence));
+  }
+
+  /** Ends the term, and resolves when all work has stopped. */
+  async end(): Promise<void> {
+    this.#fence = undefined;
+    await Promise.allSettled([...this.#works.values()].map((stop) => stop?.()));
+  }
+}
+
+/** Returns a function that stops the work once, however often it is called. */
+function start(work: LeaderWork, fence: TermFence): () => Promise<void> {
+  const ending = new AbortController();
+  const stop = fence.run(() => work({ ...fence, signal: ending.signal }));
+  let stopped: Promise<void> | undefined;
+  return () => {
+    stopped ??= fence.run(async () => {
+      ending.abort(new StoreError('unavailable', 'the term has ended'));
+      await stop();
+    });
+    return stopped;
+  };
+}

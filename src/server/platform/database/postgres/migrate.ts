@@ -1,0 +1,95 @@
+/** Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { earlierFormMessage } from '../../../../base/earlier-form.ts';
+import { programFolder } from '../../../../base/program-file.ts';
+import { StoreError } from '../contract.ts';
+import { isEarlierSchema, newestSchema } from '../sqlite/migrate.ts';
+import type { PostgresAddress } from './address.ts';
+import { Database, type Queryable } from './database.ts';
+
+const folder = join(programFolder, 'server/platform/database/postgres/migrations');
+/** The key of the advisory lock: "LkHm". */
+const MIGRATION_LOCK = 0x4c6b486d;
+const OLDEST_POSTGRES = 14;
+
+/** Returns the schema's number, which is 0 for a new database. */
+export async function readSchema(database: Queryable): Promise<number> {
+  const found = await database.query(
+    "SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'lockholm' AND tablename = 'head'",
+  );
+  if (found.length === 0) return 0;
+  const [head] = await database.query<{ schema: number }>('SELECT schema FROM lockholm.head');
+  return head?.schema ?? 0;
+}
+
+/** Like `readSchema`, but rejects with StoreError `earlier-schema` if no migration leads on from that number. */
+async function readSupportedSchema(database: Database): Promise<number> {
+  const schema = await readSchema(database);
+  if (isEarlierSchema(schema))
+    throw new StoreError('earlier-schema', earlierFormMessage(`database ${database.name}`));
+  return schema;
+}
+
+/** Applies the pending migrations in one transaction. If several nodes call this at once, the others find it done. */
+export function migrate(database: Database): Promise<void> {
+  return database.transaction(async (transaction) => {
+    await transaction.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
+    await transaction.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
+    const current = await readSchema(transaction);
+    if (current >= newestSchema()) return;
+    // Each commit takes this lock and then checks the schema, so none of an older node follows the migration.
+    if (current > 0) await transaction.query('SELECT FROM lockholm.head FOR UPDATE');
+    for (const name of readdirSync(folder).sort())
+      if (Number(name.slice(0, 4)) > current)
+        await transaction.query(readFileSync(join(folder, name), 'utf8'));
+    await transaction.query('UPDATE lockholm.head SET schema = $1', [newestSchema()]);
+  });
+}
+
+/** Migrates an existing database, and returns its schema before and after. Rejects with StoreError. */
+export async function upgrade(address: PostgresAddress): Promise<Readonly<Record<'from' | 'to', number>>> {
+  const database = new Database(address);
+  try {
+    const [from, to] = [await readSupportedSchema(database), newestSchema()];
+    if (from === 0)
+      throw new StoreError('unavailable', `database ${database.name} has no tables of Lockholm`);
+    if (from > to)
+      throw new StoreError(
+        'newer-schema',
+        `database ${database.name} has schema ${from}, and this release has ${to}. A schema cannot be put back`,
+      );
+    await migrate(database);
+    return { from, to };
+  } finally {
+    await database.close();
+  }
+}
+
+/** Creates the schema in a new database. An existing one is never migrated here, because older nodes may be using it. */
+export async function ensureSchema(database: Database): Promise<void> {
+  await requireSupportedServer(database);
+  if ((await readSupportedSchema(database)) === 0) await migrate(database);
+}
+
+/** Whether no server has used the database. It changes nothing. Rejects with StoreError if no server could. */
+export async function isNewDatabase(address: PostgresAddress): Promise<boolean> {
+  const database = new Database(address);
+  try {
+    await requireSupportedServer(database);
+    return (await readSchema(database)) === 0;
+  } finally {
+    await database.close();
+  }
+}
+
+async function requireSupportedServer(database: Database): Promise<void> {
+  const [server] = await database.query<{ major: number; encoding: string }>(
+    "SELECT current_setting('server_version_num')::int / 10000 AS major, current_setting('server_encoding') AS encoding",
+  );
+  if (server === undefined || server.major < OLDEST_POSTGRES || server.encoding !== 'UTF8')
+    throw new StoreError(
+      'unavailable',
+      `database ${database.name} must run PostgreSQL ${OLDEST_POSTGRES} or newer, with the encoding UTF8`,
+    );
+}

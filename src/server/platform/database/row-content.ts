@@ -1,0 +1,58 @@
+/** Encodes a row's content as canonical JSON in UTF-8. Decoded values are frozen, because the cache shares them. */
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { Row } from './contract.ts';
+import { type MacFacts, RowError, type Stored } from './rows-contract.ts';
+
+/** Returns the bytes that are stored, and that the row MAC covers. */
+export const encodeContent = (value: object): Uint8Array => Buffer.from(canonicalJson(value));
+
+/** Returns the MAC in the form of `Stored.mac`. */
+export const macText = ({ mac }: Row): string => Buffer.from(mac).toString('base64');
+
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+
+/** Parses and freezes a row without checking its MAC. Throws RowError, which never quotes the content. */
+export function decodeRow<T>(row: Row): Stored<T> {
+  const { table, id, version, content } = row;
+  let value: unknown;
+  try {
+    value = JSON.parse(utf8.decode(content));
+  } catch {
+    throw new RowError(`row ${table} ${id} does not hold JSON`);
+  }
+  return Object.freeze({ id, version, mac: macText(row), value: deepFreeze(value) as T });
+}
+
+/** An entry of the row cache. */
+export interface SizedRow {
+  readonly row: Stored<unknown>;
+  /** The size of the row's content in bytes. */
+  readonly size: number;
+}
+
+/** Decodes a row for the cache, which is bounded by content size. */
+export const sizedRow = (row: Row): SizedRow => ({
+  row: decodeRow(row),
+  size: row.content.length,
+});
+
+type Named = Pick<MacFacts, 'table' | 'id'>;
+/** How many further rows the message names, so that a line of the log stays readable. */
+const NAMED = 10;
+
+/** Returns the error for a row with an invalid MAC. `more` lists other invalid rows from the same read. */
+export function notAuthentic({ table, id }: Named, more: readonly Named[] = []): RowError {
+  const others = more.slice(0, NAMED).map((row) => `${row.table} ${row.id}`);
+  if (more.length > NAMED) others.push(`${more.length - NAMED} more`);
+  return new RowError(
+    `row ${table} ${id} is not authentic: it was changed or put there by something other than Lockholm, or it ` +
+      'comes from another data folder. Restore the last backup, and find out who can write to the store' +
+      (others.length > 0 ? `. Neither are: ${others.join(', ')}` : ''),
+  );
+}
+
+function deepFreeze(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  for (const member of Object.values(value)) deepFreeze(member);
+  return Object.freeze(value);
+}

@@ -1,0 +1,57 @@
+/** Tracks the space that tenants' rows can still take, on the disk under SQLite or in PostgreSQL. */
+
+import { type FreeSpace, spaceForRows } from '../../../base/files/disk-space.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+
+export interface SpaceSource {
+  /** It may return the same object until it has measured again. */
+  free(): FreeSpace;
+  /** Returns the bytes of deleted rows, which the database keeps for new ones. */
+  reusable(): Promise<number>;
+}
+
+/** Other processes fill the disk too, so a measurement is used only this long, and for this many admitted bytes. */
+const MEASURE_EVERY_MS = 100;
+const MEASURE_EVERY_BYTES = 256 * 1024;
+
+export class RowSpace {
+  readonly #source: SpaceSource;
+  #free: FreeSpace | undefined;
+  #measureAt = 0;
+  #reusable = 0;
+  /** The bytes of commits in progress, and of those that have ended since the measurement. */
+  #pending = 0;
+  #written = 0;
+
+  /** Measures again, including the space of deleted rows. */
+  readonly refresh = coalesceRuns(async () => {
+    this.#reusable = await this.#source.reusable();
+    this.#measureAt = 0;
+  });
+
+  constructor(source: SpaceSource) {
+    this.#source = source;
+  }
+
+  /** Returns bytes, or infinity if the space is not known. */
+  room(): number {
+    const now = performance.now();
+    if (this.#free === undefined || now >= this.#measureAt || this.#written > MEASURE_EVERY_BYTES) {
+      const free = this.#source.free();
+      if (free !== this.#free) this.#written = 0;
+      this.#free = free;
+      this.#measureAt = now + MEASURE_EVERY_MS;
+    }
+    return Math.max(0, spaceForRows(this.#free, this.#reusable) - this.#pending - this.#written);
+  }
+
+  /** Subtracts bytes from the room until a measurement after `ended` includes them. `ended` MUST NOT reject. */
+  take(bytes: number, ended: Promise<unknown>): void {
+    this.#pending += bytes;
+    this.#reusable = Math.max(0, this.#reusable - bytes);
+    void ended.then(() => {
+      this.#pending -= bytes;
+      this.#written += bytes;
+    });
+  }
+}

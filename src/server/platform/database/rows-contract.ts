@@ -1,0 +1,134 @@
+/**
+ * Authenticated, cached rows: the part of the store that services use. Every row that affects a decision carries an
+ * engine MAC, which is checked when the row is loaded. A row whose MAC does not verify causes RowError and is never
+ * skipped.
+ */
+
+import type { KeyObject } from 'node:crypto';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type {
+  Amounts,
+  ChangeEntry,
+  CommitEvent,
+  LedgerEntry,
+  Row,
+  RowRange,
+  RowRef,
+  ScanOptions,
+  TableName,
+} from './contract.ts';
+
+export interface Stored<T> {
+  readonly id: string;
+  readonly version: number;
+  /** The row's MAC in base64. Compare it to detect a change: `version` restarts at 1 after a deletion. */
+  readonly mac: string;
+  /** Deeply frozen. */
+  readonly value: T;
+}
+
+/** Identifies a row as it was read. */
+export type ReadRow = Pick<Stored<unknown>, 'version' | 'mac'>;
+
+/** Says who pays for a row, and for what beside the row itself. */
+export type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'processes'>> &
+  (
+    | { readonly account: string; readonly bucket?: string }
+    | { readonly account?: never; readonly bucket: string }
+  );
+
+export interface Charges<Row> {
+  /** The result MUST depend on the row alone. Undefined means that the row is the server's. */
+  of(row: Pick<Stored<Row>, 'id' | 'value'>): Charge | undefined;
+}
+
+interface WrittenRow extends RowRef {
+  readonly charges: Charges<object> | 'none';
+}
+
+/** Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not exist. */
+export interface RowsChange {
+  readonly expect?: readonly (RowRef & { readonly read: ReadRow | undefined })[];
+  readonly expectEmpty?: readonly RowRange[];
+  readonly put?: readonly (WrittenRow & {
+    readonly read: Stored<object> | undefined;
+    readonly value: object;
+  })[];
+  readonly delete?: readonly (WrittenRow & { readonly read: Stored<object> | 'index-entry' })[];
+  /** The entries for the ledger. By default they are computed from `put` and `delete`. */
+  readonly entries?: readonly LedgerEntry[];
+  readonly event?: CommitEvent;
+  /** Work that must succeed before the commit, such as writing a file that a row refers to. */
+  readonly after?: Promise<void>;
+}
+
+/** The part of a `Table` that reading needs: its name, and a method that carries the type of its rows. */
+export interface ReadTable<T> {
+  readonly name: TableName;
+  expect(stored: Stored<T>): RowsChange;
+}
+
+export interface Rows {
+  /** Returns the row if it is cached. This is for the hot path, which must not wait. */
+  peek<T>(table: ReadTable<T>, id: string): Stored<T> | undefined;
+  get<T>(table: ReadTable<T>, id: string): Promise<Stored<T> | undefined>;
+  /** Reads rows from one snapshot of the store, bypassing the cache. Missing rows are left out. */
+  getTogether<T>(refs: readonly (readonly [ReadTable<T>, id: string])[]): Promise<readonly Stored<T>[]>;
+  scan<T>(table: ReadTable<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
+  /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
+  count(table: ReadTable<object>, prefix: string): Promise<number>;
+  /** Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before retrying. */
+  commit(change: RowsChange): Promise<void>;
+}
+
+/** The input of a row's MAC: docs/internals/formats/row-mac.md. */
+export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
+  readonly table: TableName | 'outbox' | `log/${string}`;
+}
+
+/** Computes and checks row MACs. A rejection means that the engine failed, not that a row is forged. */
+export interface RowAuthenticator {
+  /** One MAC for each row, in order. */
+  authenticate(rows: readonly MacFacts[]): Promise<readonly Uint8Array[]>;
+  /** One answer for each row, in order. */
+  verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
+}
+
+export interface LogAuthenticator extends RowAuthenticator {
+  /** Returns the key with which a writer of the journal authenticates its batches, and then its former key, if any. */
+  writerKeys(name: string): Promise<readonly KeyObject[]>;
+}
+
+/** The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have changed. */
+export type TableChanges = readonly ChangeEntry[] | 'unknown';
+
+/** Keeps state in memory correct while other nodes write. With one server, the feed is not read and nothing is called. */
+export interface ChangeFeed {
+  /**
+   * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is up to date
+   * by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If it rejects, those calls
+   * fail and the entries are delivered again. A change of a deciding row comes a second time from the journal, with
+   * position 0. Returns a function that removes the listener.
+   */
+  watch(
+    table: { readonly name: TableName },
+    listener: (changes: TableChanges) => MaybePromise<unknown>,
+  ): () => void;
+}
+
+/** Rows of a front, whose cache stays correct while other fronts write to the same store. */
+export interface FrontRows extends Rows, ChangeFeed {
+  /**
+   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position up to which
+   * the cache is correct. Concurrent callers share a read that begins after their calls.
+   */
+  refresh(): Promise<string>;
+  /** Evicts rows whose changes the feed may have hidden. The next `refresh` calls their listeners. */
+  invalidate(changes: TableChanges): void;
+  clearCache(): void;
+}
+
+/** Thrown for a stored row that is not authentic or has malformed content. */
+export class RowError extends Error {
+  override readonly name = 'RowError';
+}

@@ -1,0 +1,238 @@
+/** Implements rows-contract.ts over a store. */
+
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import { currentParty, SERVER } from '../../../base/scheduling/party.ts';
+import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { EntrySums, entriesOf } from './charges.ts';
+import { isId } from './check.ts';
+import {
+  type Row,
+  type RowRef,
+  type RowState,
+  type ScanOptions,
+  type Store,
+  StoreError,
+  type TableName,
+} from './contract.ts';
+import { FeedListeners } from './feed-listeners.ts';
+import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
+import { type CacheLimits, RowTable } from './row-table.ts';
+import type {
+  FrontRows,
+  ReadRow,
+  RowAuthenticator,
+  RowsChange,
+  Stored,
+  TableChanges,
+} from './rows-contract.ts';
+import type { Table } from './table.ts';
+
+export interface RowsOptions {
+  /** Rows cached for each table. */
+  readonly cacheRows?: number;
+  /** Bytes of content cached for each table. In memory a row takes a few times as much. */
+  readonly cacheBytes?: number;
+}
+
+const CACHE_ROWS = 100_000;
+/** This holds about 14,000 KMS keys, which take four times as much in memory. */
+const CACHE_BYTES = 16 * 1024 * 1024;
+/** Entries of the change feed read at once. */
+const FEED = 1000;
+/** This leaves some of PostgreSQL's connections to commits and to reads of single rows, whatever the parties list. */
+const SCANS_AT_ONCE = 6;
+const ROWS_PER_STEP = 16;
+
+/** Wraps a store with row MACs and a cache. The table `domain` is excluded, because it authenticates itself. */
+export async function openRows(
+  store: Store,
+  authenticator: RowAuthenticator,
+  options: RowsOptions = {},
+): Promise<FrontRows> {
+  const { cacheRows = CACHE_ROWS, cacheBytes = CACHE_BYTES } = options;
+  const limits = { rows: cacheRows, bytes: cacheBytes };
+  return new AuthenticatedRows(store, authenticator, limits, await store.position());
+}
+
+class AuthenticatedRows implements FrontRows {
+  readonly #store: Store;
+  readonly #authenticator: RowAuthenticator;
+  readonly #tables = new Map<TableName, RowTable>();
+  readonly #limits: CacheLimits;
+  /** The slots of the store. A scan does not hold one while it waits for the event loop. */
+  readonly #reading = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
+  /** It bounds the rows of each account that are in memory and not decoded yet. */
+  readonly #scanning = new FairQueue(Number.POSITIVE_INFINITY, { slots: SCANS_AT_ONCE / 2 });
+  readonly #listeners = new FeedListeners();
+  readonly watch = this.#listeners.watch;
+  /** The arguments of `invalidate` that the listeners have yet to get. */
+  readonly #undelivered: TableChanges[] = [];
+  #position: string;
+  readonly #refresh = coalesceRuns(() => this.#readFeed());
+
+  constructor(store: Store, authenticator: RowAuthenticator, limits: CacheLimits, position: string) {
+    this.#store = store;
+    this.#authenticator = authenticator;
+    this.#position = position;
+    this.#limits = limits;
+  }
+
+  peek<T>({ name: table }: Table<T>, id: string): Stored<T> | undefined {
+    return this.#table(table).peek(id) as Stored<T> | undefined;
+  }
+
+  async get<T>({ name: table }: Table<T>, id: string): Promise<Stored<T> | undefined> {
+    const found = await this.#table(table).get(id, async () => {
+      // Ids may contain names that a client chose, so treat an invalid id as not found.
+      if (!isId(id)) return undefined;
+      const row = await this.#store.get(table, id);
+      if (!row) return undefined;
+      await this.#verify([row]);
+      return sizedRow(row);
+    });
+    return found as Stored<T> | undefined;
+  }
+
+  async getTogether<T>(refs: readonly (readonly [Table<T>, string])[]): Promise<readonly Stored<T>[]> {
+    const valid = refs.filter(([, id]) => isId(id)).map(([{ name }, id]) => ({ table: name, id }));
+    const rows = await this.#store.getTogether(valid);
+    await this.#verify(rows);
+    return rows.map((row) => decodeRow(row) as Stored<T>);
+  }
+
+  /** Does not cache what it reads: a long listing would evict the rows in use. */
+  scan<T>({ name: table }: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]> {
+    return inTurn(this.#scanning, async () => {
+      const cache = this.#table(table);
+      const rows = await inTurn(this.#reading, () => this.#store.scan(table, prefix, options));
+      const cached = rows.map((row) => {
+        const found = cache.peek(row.id);
+        return found?.version === row.version && found.mac === macText(row) ? found : undefined;
+      });
+      await this.#verify(rows.filter((_, i) => cached[i] === undefined));
+      const decoded: Stored<T>[] = [];
+      for (const [i, row] of rows.entries()) {
+        if (i % ROWS_PER_STEP === ROWS_PER_STEP - 1) await yieldIfDue();
+        decoded.push((cached[i] ?? decodeRow(row)) as Stored<T>);
+      }
+      return decoded;
+    });
+  }
+
+  count({ name: table }: Table<object>, prefix: string): Promise<number> {
+    return inTurn(this.#reading, () => this.#store.count(table, prefix));
+  }
+
+  async commit(change: RowsChange): Promise<void> {
+    const unsigned = (change.put ?? []).map(({ table, id, read, value }) => ({
+      table,
+      id,
+      version: (read?.version ?? 0) + 1,
+      content: encodeContent(value),
+    }));
+    for (const { table } of [...unsigned, ...(change.delete ?? []), ...(change.expect ?? [])])
+      this.#table(table);
+    const { event } = change;
+    const { entries } = new EntrySums(change.entries ?? entriesOf(change));
+    const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
+    const put = unsigned.map((row, i) => ({
+      ...row,
+      mac: macs[i] ?? missing(row),
+      replaces: change.put?.[i]?.read?.mac,
+    }));
+    const written: readonly RowRef[] = [...put, ...(change.delete ?? [])];
+    for (const { table, id } of written) this.#table(table).commitBegins(id);
+    try {
+      await this.#store.commit({
+        ...(change.expect && { expect: change.expect.map(stateOf) }),
+        ...(change.expectEmpty && { expectEmpty: change.expectEmpty }),
+        ...(change.delete && { delete: change.delete.map(stateOf) }),
+        put,
+        ...(entries.length > 0 && { entries }),
+        ...(event && { event }),
+        ...(event?.copies && { copies: event.copies }),
+      });
+    } catch (error) {
+      // After a conflict the cache was out of date; after any other failure the outcome is unknown. Evict the rows.
+      for (const { table, id } of written) this.#table(table).commitEnds(id, undefined);
+      for (const { table, id } of change.expect ?? []) this.#table(table).forget(id);
+      throw error;
+    }
+    for (const row of put) this.#table(row.table).commitEnds(row.id, sizedRow(row));
+    for (const { table, id } of change.delete ?? []) this.#table(table).commitEnds(id, undefined);
+  }
+
+  async refresh(): Promise<string> {
+    await this.#refresh();
+    return this.#position;
+  }
+
+  invalidate(changes: TableChanges): void {
+    if (changes === 'unknown') this.clearCache();
+    else for (const { table, id } of changes) this.#tables.get(table)?.forget(id);
+    this.#undelivered.push(changes);
+  }
+
+  clearCache(): void {
+    for (const table of this.#tables.values()) table.forgetAll();
+  }
+
+  async #readFeed(): Promise<string> {
+    for (let left = this.#undelivered.length; left > 0; left--, this.#undelivered.shift())
+      await this.#listeners.notify(this.#undelivered[0] ?? []);
+    const reached = await this.#store.position();
+    if (reached === this.#position) return reached;
+    try {
+      for (let full = true; full; ) {
+        // The store would not notice the loss of a commit after `reached`, whose position is then used again.
+        const found = await this.#store.changes(this.#position, FEED);
+        const entries = found.filter(({ position }) => BigInt(position) <= BigInt(reached));
+        for (const { table, id, version } of entries) this.#tables.get(table)?.changed(id, version);
+        await this.#listeners.notify(entries);
+        this.#position = entries.at(-1)?.position ?? this.#position;
+        full = entries.length >= FEED;
+      }
+    } catch (error) {
+      if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
+      this.clearCache();
+      await this.#listeners.notify('unknown');
+    }
+    // Commits without rows have no entry in the feed.
+    this.#position = reached;
+    return reached;
+  }
+
+  async #verify(rows: readonly Row[]): Promise<void> {
+    if (rows.length === 0) return;
+    const valid = await this.#authenticator.verify(rows);
+    const [refused, ...more] = rows.filter((_, i) => valid[i] !== true);
+    if (refused !== undefined) throw notAuthentic(refused, more);
+  }
+
+  #table(table: TableName): RowTable {
+    const found = this.#tables.get(table);
+    if (found !== undefined) return found;
+    if (table === 'domain') throw new RangeError(`table ${table} has no authenticated rows`);
+    return this.#tables.getOrInsert(table, new RowTable(this.#limits));
+  }
+}
+
+/** The server's own scans do not queue, because a scan that holds a slot may be waiting for them. */
+function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
+  const party = currentParty();
+  return party === SERVER ? scan() : queue.run(party, scan);
+}
+
+function stateOf({
+  table,
+  id,
+  read,
+}: RowRef & { readonly read: ReadRow | 'index-entry' | undefined }): RowState {
+  if (read === 'index-entry') return { table, id, version: 1 };
+  return { table, id, version: read?.version ?? 0, mac: read?.mac };
+}
+
+function missing(row: RowRef): never {
+  throw new Error(`no MAC was made for row ${row.table} ${row.id}`);
+}

@@ -1,0 +1,62 @@
+/**
+ * Calls the store's worker. Calls of one turn of the event loop share a message. When the worker ends, every pending
+ * and every later call rejects with `unavailable`.
+ */
+import type { Worker } from 'node:worker_threads';
+import { PendingCalls } from '../../../../base/wire/pending-calls.ts';
+import { StoreError } from '../contract.ts';
+import { OPENED, type OperationName, type Operations, type Reply, type Request } from './messages.ts';
+
+/** Matches the worker's replies to calls by sequence number, and rejects failed calls with StoreError. */
+export class Channel {
+  readonly #worker: Worker;
+  readonly #calls = new PendingCalls<unknown>();
+  readonly #opening = Promise.withResolvers<unknown>();
+  #queue: Request[] = [];
+  #ended: StoreError | undefined;
+  /** Resolves when the worker has opened the store. */
+  readonly opened = this.#opening.promise;
+
+  constructor(worker: Worker) {
+    this.#worker = worker;
+    worker.on('message', (replies: readonly Reply[]) => {
+      for (const reply of replies) this.#settle(reply);
+    });
+    worker.on('error', (error) => this.end(`the store's worker failed: ${String(error)}`));
+    worker.on('messageerror', (error) =>
+      this.end(`the store's worker sent an unreadable message: ${error.message}`),
+    );
+    worker.on('exit', () => this.end("the store's worker ended"));
+  }
+
+  call<Name extends OperationName>(
+    op: Name,
+    args: Operations[Name]['args'],
+  ): Promise<Operations[Name]['result']> {
+    if (this.#ended) return Promise.reject(this.#ended);
+    if (this.#queue.length === 0) setImmediate(() => this.#flush());
+    const enqueue = (seq: number) => this.#queue.push({ seq, op, ...args } as unknown as Request);
+    return this.#calls.start(enqueue) as Promise<Operations[Name]['result']>;
+  }
+
+  /** Rejects all pending calls, and stops the worker. */
+  end(why: string): void {
+    this.#ended ??= new StoreError('unavailable', why);
+    const ended = this.#ended;
+    this.#opening.reject(ended);
+    this.#calls.rejectAll(() => ended);
+    void this.#worker.terminate();
+  }
+
+  #flush(): void {
+    const batch = this.#queue;
+    this.#queue = [];
+    if (!this.#ended) this.#worker.postMessage(batch);
+  }
+
+  #settle(reply: Reply): void {
+    const call = reply.seq === OPENED ? this.#opening : this.#calls.take(reply.seq);
+    if ('failure' in reply) call?.reject(new StoreError(reply.failure.code, reply.failure.message));
+    else call?.resolve(reply.value);
+  }
+}

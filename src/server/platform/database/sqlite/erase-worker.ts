@@ -1,0 +1,34 @@
+/** The thread of one erasure (erase.ts). Its `workerData` is the path of the database. */
+import { dirname, resolve } from 'node:path';
+import { parentPort, workerData } from 'node:worker_threads';
+import { messageOf } from '../../../../base/errors.ts';
+import { freeSpace } from '../../../../base/files/disk-space.ts';
+import { connect } from './database.ts';
+import type { ErasureOutcome } from './erase.ts';
+
+const SQLITE_FULL = 13;
+/** The journal keeps growing during a vacuum. */
+const SPARE_BYTES = 4 * 1024 * 1024;
+
+function vacuum(path: string): ErasureOutcome {
+  using db = connect(path);
+  // A vacuum that runs out of space would leave none for events, and tenants can cause one.
+  const pragma = (name: string) => Number(db.prepare(`PRAGMA ${name}`).get()?.[name]);
+  const needed = 2 * (pragma('page_count') - pragma('freelist_count')) * pragma('page_size') + SPARE_BYTES;
+  if (freeSpace(path).bytes < needed)
+    return { message: `an erasure needs ${needed} free bytes`, errcode: SQLITE_FULL };
+  // A vacuum passes each page once, so a large cache, which its copy gets too, would only take memory.
+  db.exec('PRAGMA cache_size = -2048');
+  // SQLite copies the live rows to a temporary database, which gets a nameless file once it outgrows the cache.
+  // That file must be on the disk of the store, which is the only one that is meant to have its rows.
+  const folder = dirname(resolve(path)).replaceAll("'", "''");
+  db.exec(`PRAGMA temp_store_directory = '${folder}'; PRAGMA temp_store = FILE; VACUUM`);
+  return { isBlocked: db.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.busy !== 0 };
+}
+
+try {
+  parentPort?.postMessage(vacuum(workerData));
+} catch (error) {
+  const { errcode } = error as { readonly errcode?: unknown };
+  parentPort?.postMessage({ message: messageOf(error), errcode } satisfies ErasureOutcome);
+}

@@ -1,0 +1,39 @@
+/**
+ * Makes deleted bytes unrecoverable from the store's files. secure_delete alone does not: when SQLite moves a
+ * cell to another page, the old place keeps a copy until it is used again. A vacuum rewrites every page, and
+ * the truncating checkpoint takes the old ones out of the log (docs/internals/decisions/erasing-by-vacuum.md).
+ *
+ * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the store's
+ * worker keeps answering reads.
+ */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import { programFile } from '../../../../base/program-file.ts';
+import { StoreError } from '../contract.ts';
+
+const SQLITE_CANTOPEN = 14;
+
+/** `isBlocked` says that a reader kept the old pages in the log. `errcode` is SQLite's result code. */
+export type ErasureOutcome =
+  | { readonly isBlocked: boolean }
+  | { readonly message: string; readonly errcode: unknown };
+
+/**
+ * Rewrites the database and empties its WAL. The caller MUST start no write and no cut until this settles. Rejects with
+ * SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
+ */
+export async function erase(path: string): Promise<'erased'> {
+  const options = { workerData: path, execArgv: [], env: {}, name: 'erasure' };
+  const worker = new Worker(programFile('server/platform/database/sqlite/erase-worker'), options);
+  const [outcome] = (await once(worker, 'message')) as [ErasureOutcome];
+  // The process may be out of file descriptors. Unlike on the store's own connection, that is not fatal.
+  if ('message' in outcome && (Number(outcome.errcode) & 0xff) === SQLITE_CANTOPEN)
+    throw new StoreError('unavailable', `deleted rows are not yet erased: ${outcome.message}`);
+  if ('message' in outcome) throw Object.assign(new Error(outcome.message), { errcode: outcome.errcode });
+  if (outcome.isBlocked)
+    throw new StoreError(
+      'unavailable',
+      'deleted rows are not yet erased: another process is reading the store; end it and try again',
+    );
+  return 'erased';
+}

@@ -1,0 +1,61 @@
+/** Maps SQLite's result codes (sqlite.org/rescode.html) to store errors. */
+
+import { messageOf } from '../../../../base/errors.ts';
+import { StoreError, type StoreErrorCode } from '../contract.ts';
+
+/** After a fatal failure nothing more is read or written until the store is opened again. */
+export interface Diagnosis {
+  readonly error: StoreError;
+  readonly fatal: boolean;
+}
+
+interface Rule {
+  readonly code: StoreErrorCode;
+  readonly fatal: boolean;
+  readonly advice: string;
+}
+
+const FULL = 13;
+const corrupt: Rule = {
+  code: 'corrupt',
+  fatal: true,
+  advice:
+    'the store file is damaged; nothing was overwritten. Keep a copy of the folder and restore the last backup',
+};
+const rules: ReadonlyMap<number, Rule> = new Map([
+  [
+    5,
+    {
+      code: 'unavailable',
+      fatal: false,
+      advice: 'another process has the store locked; end it and try again',
+    },
+  ],
+  [
+    8,
+    { code: 'unavailable', fatal: true, advice: 'the store file can no longer be written; check the disk' },
+  ],
+  // A failed sync may have dropped pages from the cache, so the file's content is unknown until it is reopened.
+  [10, { code: 'unavailable', fatal: true, advice: 'the disk failed; check it, then restart the server' }],
+  [11, corrupt],
+  [FULL, { code: 'full', fatal: false, advice: 'no space is left for the store; free some and try again' }],
+  [14, { code: 'unavailable', fatal: true, advice: 'the store file cannot be opened; check the folder' }],
+  [19, { code: 'conflict', fatal: false, advice: 'a batch of this id is stored already' }],
+  [26, corrupt],
+]);
+
+const resultCode = (error: unknown): number | undefined =>
+  error instanceof Error && 'errcode' in error && typeof error.errcode === 'number'
+    ? error.errcode
+    : undefined;
+
+/** Converts an error to a StoreError. The message has the result code and advice, but never a row's content. */
+export function diagnose(error: unknown, path: string): Diagnosis {
+  if (error instanceof StoreError) return { error, fatal: false };
+  const code = resultCode(error);
+  const rule = code === undefined ? undefined : rules.get(code & 0xff);
+  const detail = messageOf(error);
+  if (!rule) return { error: new StoreError('unavailable', `store ${path}: ${detail}`, error), fatal: false };
+  const message = `store ${path}: ${rule.advice} (SQLite ${code}: ${detail})`;
+  return { error: new StoreError(rule.code, message, error), fatal: rule.fatal };
+}

@@ -1,0 +1,65 @@
+/** Migrates the schema. Each version is a file of SQL; PRAGMA user_version has the version of a database. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { DatabaseSync } from 'node:sqlite';
+import { earlierFormMessage } from '../../../../base/earlier-form.ts';
+import { programFolder } from '../../../../base/program-file.ts';
+import { StoreError } from '../contract.ts';
+
+const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
+/** "LkHm": sqlite.org/fileformat2.html, section 1.2.17. */
+const APPLICATION_ID = 0x4c6b486d;
+/** The number of the first file, which creates the whole schema. A database with a lower one is refused. */
+export const FIRST_SCHEMA = 9;
+
+/** A new database has the number 0. */
+export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < FIRST_SCHEMA;
+
+interface Migration {
+  readonly version: number;
+  readonly sql: string;
+}
+
+function migrations(): readonly Migration[] {
+  const names = readdirSync(folder).filter((name) => /^\d{4}-[a-z0-9-]+\.sql$/.test(name));
+  return names.sort().map((name, index) => {
+    const version = Number(name.slice(0, 4));
+    if (version !== FIRST_SCHEMA + index) throw new Error(`migration ${name} is out of order`);
+    return { version, sql: readFileSync(join(folder, name), 'utf8') };
+  });
+}
+
+/** Returns the number of the schema that this release writes, in either store. */
+export const newestSchema = (): number => FIRST_SCHEMA - 1 + migrations().length;
+
+const pragma = (db: DatabaseSync, name: string): number =>
+  Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0]);
+
+/** Returns the schema version, which is 0 for a new database. */
+export const schemaOf = (db: DatabaseSync): number => pragma(db, 'user_version');
+
+/** Throws StoreError `corrupt` for another program's database, and `earlier-schema` or `newer-schema` for another version's. */
+export function checkSchema(db: DatabaseSync, path: string): void {
+  const version = schemaOf(db);
+  const newest = newestSchema();
+  const blank = version === 0 && db.prepare('SELECT count(*) AS n FROM sqlite_schema').get()?.n === 0;
+  if (!blank && pragma(db, 'application_id') !== APPLICATION_ID)
+    throw new StoreError('corrupt', `${path} is a database of another program; nothing was changed in it`);
+  if (isEarlierSchema(version)) throw new StoreError('earlier-schema', earlierFormMessage(`store ${path}`));
+  if (version > newest)
+    throw new StoreError(
+      'newer-schema',
+      `store ${path} has schema ${version}, this Lockholm knows schemas up to ${newest}: run the Lockholm that ` +
+        'wrote it or a later one, or restore a backup made before the upgrade. Nothing was changed',
+    );
+}
+
+/** Applies the pending migrations in order, each in its own transaction. */
+export function migrate(db: DatabaseSync): void {
+  const current = schemaOf(db);
+  for (const { version, sql } of migrations().filter((each) => each.version > current)) {
+    db.exec(
+      `BEGIN IMMEDIATE; ${sql}; PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${version}; COMMIT`,
+    );
+  }
+}

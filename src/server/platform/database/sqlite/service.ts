@@ -1,0 +1,170 @@
+/** Handles batches of requests: first all writes, in groups, then reads and long-running operations. */
+
+import type { DatabaseSync } from 'node:sqlite';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { StoreError } from '../contract.ts';
+import { Cuts } from './cuts.ts';
+import { erase } from './erase.ts';
+import { diagnose } from './failures.ts';
+import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
+import { Reads } from './reads.ts';
+import { type Write, Writes } from './writes.ts';
+
+/** The maximum number of writes in one transaction, which bounds the latency of the first. */
+const GROUP = 512;
+
+type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
+const isWrite = (request: Request): request is Write =>
+  request.op === 'commit' || request.op === 'dropBatches';
+
+/** An erasure has the write lock, and a cut would keep it from emptying the log. */
+const waitsForErasure = (request: Request): boolean =>
+  isWrite(request) || request.op === 'cut' || request.op === 'erase' || request.op === 'close';
+
+/** The worker's request handler. After a fatal error, every request except `close` fails with that error. */
+export class Service {
+  readonly #db: DatabaseSync;
+  readonly #path: string;
+  readonly #send: (replies: readonly Reply[]) => void;
+  readonly #reads: Reads;
+  readonly #writes: Writes;
+  readonly #cuts: Cuts;
+  readonly #longRequests = new TaskQueue();
+  #failure: StoreError | undefined;
+  /** While an erasure runs, the requests that wait for it, in their order. */
+  #afterErasure: Request[] | undefined;
+
+  constructor(db: DatabaseSync, options: WorkerOptions, send: (replies: readonly Reply[]) => void) {
+    this.#db = db;
+    this.#path = options.path;
+    this.#send = send;
+    this.#cuts = new Cuts(options.path);
+    this.#reads = new Reads(db);
+    this.#writes = new Writes(db, this.#reads, options.path, options.keepChanges);
+  }
+
+  /** A cut is a barrier: no write is moved ahead of it. */
+  handle(requests: readonly Request[]): void {
+    const waiting = this.#afterErasure;
+    const batch = waiting === undefined ? requests : requests.filter((request) => !waitsForErasure(request));
+    if (waiting !== undefined) for (const request of requests.filter(waitsForErasure)) waiting.push(request);
+    let from = 0;
+    for (const [i, { op }] of batch.entries()) {
+      if (op !== 'cut' && i < batch.length - 1) continue;
+      this.#handle(batch.slice(from, i + 1));
+      from = i + 1;
+    }
+  }
+
+  #handle(batch: readonly Request[]): void {
+    const writes = batch.filter(isWrite);
+    for (let at = 0; at < writes.length; at += GROUP) this.#write(writes.slice(at, at + GROUP));
+    const replies: Reply[] = [];
+    for (const request of batch) {
+      if (isWrite(request)) continue;
+      if (request.op === 'erase' || request.op === 'close') void this.#long(request);
+      else replies.push(this.#attempt(request.seq, () => this.#answer(request)));
+    }
+    if (replies.length > 0) this.#send(replies);
+  }
+
+  #write(group: readonly Write[]): void {
+    const failure = this.#failure;
+    const outcomes = failure ? group.map(() => ({ error: failure })) : this.#writes.apply(group);
+    this.#send(
+      outcomes.map((outcome, i) => {
+        const seq = group[i]?.seq ?? -1;
+        return 'error' in outcome ? this.#failed(seq, outcome.error) : { seq, value: outcome.value };
+      }),
+    );
+  }
+
+  #answer(request: Question): unknown {
+    switch (request.op) {
+      case 'get':
+        return this.#reads.get(request.table, request.id);
+      case 'getTogether':
+        // This thread is the only writer, so no commit comes between the reads.
+        return request.refs.flatMap(({ table, id }) => this.#reads.get(table, id) ?? []);
+      case 'scan':
+        return this.#reads.scan(request.table, request.prefix, request.options);
+      case 'count':
+        return this.#reads.count(request.table, request.prefix);
+      case 'usage':
+        return this.#reads.usage(request.account);
+      case 'reusableBytes':
+        return this.#reads.reusableBytes();
+      case 'changes':
+        return this.#reads.changes(request.position, request.limit);
+      case 'position':
+        return this.#reads.meta('position');
+      case 'cut':
+        return this.#cuts.open(request.seq);
+      case 'readCut':
+        return this.#cuts.next(request.cut, request.since);
+      case 'readLedger':
+        return this.#cuts.ledger(request.cut);
+      case 'closeCut':
+        return this.#cuts.close(request.cut);
+      case 'batchIds':
+        return this.#reads.batchIds();
+      case 'batches':
+        return this.#reads.batches(request.ids, request.bytes);
+    }
+  }
+
+  #long(request: RequestOf<'erase' | 'close'>): Promise<void> {
+    const { seq, op } = request;
+    // An earlier erasure may be waiting for them.
+    if (op === 'close') this.#cuts.closeAll();
+    return this.#longRequests.run(async () => {
+      try {
+        this.#send([{ seq, value: op === 'erase' ? await this.#erase() : this.#db.close() }]);
+      } catch (error) {
+        this.#send([this.#failed(seq, error)]);
+      }
+    });
+  }
+
+  async #erase(): Promise<'erased'> {
+    // Cuts keep old pages.
+    do await this.#cuts.idle();
+    while (this.#cuts.isAnyOpen);
+    if (this.#failure) throw this.#failure;
+    if (!this.#db.isOpen) throw new StoreError('unavailable', 'the store is closed');
+    const waiting: Request[] = [];
+    this.#afterErasure = waiting;
+    try {
+      return await erase(this.#path);
+    } catch (error) {
+      // After a fatal error, the writes that waited must fail too.
+      throw this.#diagnose(error);
+    } finally {
+      this.#afterErasure = undefined;
+      this.handle(waiting);
+    }
+  }
+
+  #attempt(seq: number, work: () => unknown): Reply {
+    try {
+      if (this.#failure) throw this.#failure;
+      return { seq, value: work() };
+    } catch (error) {
+      return this.#failed(seq, error);
+    }
+  }
+
+  #failed(seq: number, cause: unknown): Reply {
+    const { code, message } = this.#diagnose(cause);
+    return { seq, failure: { code, message } };
+  }
+
+  #diagnose(cause: unknown): StoreError {
+    const { error, fatal } = diagnose(cause, this.#path);
+    if (fatal) {
+      this.#failure ??= error;
+      this.#cuts.closeAll();
+    }
+    return error;
+  }
+}

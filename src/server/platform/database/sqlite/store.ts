@@ -1,0 +1,152 @@
+/** A store in one SQLite file, for one server. Format: docs/internals/formats/store.md. */
+
+import { Worker } from 'node:worker_threads';
+import { programFile } from '../../../../base/program-file.ts';
+import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
+import {
+  KEEP_CHANGES,
+  type RowRef,
+  type ScanOptions,
+  type Store,
+  type StoreChange,
+  type StoreCut,
+  type TableName,
+} from '../contract.ts';
+import { Channel } from './channel.ts';
+import type { BatchPage, WorkerOptions } from './messages.ts';
+
+export interface SqliteOptions {
+  /** The number of commits that the change feed retains. */
+  readonly keepChanges?: number;
+}
+
+/**
+ * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the file's
+ * owner or permissions are wrong, `unavailable`; then nothing was written.
+ */
+export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
+  const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
+  const channel = new Channel(
+    new Worker(programFile('server/platform/database/sqlite/worker'), {
+      workerData,
+      execArgv: [],
+      env: {},
+      name: 'store',
+    }),
+  );
+  try {
+    await channel.opened;
+  } catch (error) {
+    channel.end('the store was not opened');
+    throw error;
+  }
+  return new SqliteStore(channel);
+}
+
+export class SqliteStore implements Store {
+  readonly #channel: Channel;
+  #closing: Promise<void> | undefined;
+
+  constructor(channel: Channel) {
+    this.#channel = channel;
+  }
+
+  async get(table: TableName, id: string) {
+    checkTable(table);
+    checkId(id);
+    return this.#channel.call('get', { table, id });
+  }
+
+  async getTogether(refs: readonly RowRef[]) {
+    for (const { table, id } of refs) {
+      checkTable(table);
+      checkId(id);
+    }
+    return this.#channel.call('getTogether', { refs });
+  }
+
+  async scan(table: TableName, prefix: string, options: ScanOptions) {
+    checkTable(table);
+    checkPrefix(prefix);
+    checkLimit(options.limit);
+    if (options.after !== undefined) checkPrefix(options.after);
+    return this.#channel.call('scan', { table, prefix, options });
+  }
+
+  async count(table: TableName, prefix: string) {
+    checkTable(table);
+    checkPrefix(prefix);
+    return this.#channel.call('count', { table, prefix });
+  }
+
+  usage(account?: string) {
+    return this.#channel.call('usage', { account });
+  }
+
+  /** Returns the space of deleted rows, which stays in the file until new rows take it. */
+  reusableBytes() {
+    return this.#channel.call('reusableBytes', {});
+  }
+
+  async commit(change: StoreChange) {
+    checkChange(change);
+    return this.#channel.call('commit', { change: detached(change) });
+  }
+
+  async changes(position: string, limit: number) {
+    checkPosition(position);
+    checkLimit(limit);
+    return this.#channel.call('changes', { position, limit });
+  }
+
+  position() {
+    return this.#channel.call('position', {});
+  }
+
+  /** Returns the ids of the batches that commits have inserted, in order. */
+  batchIds() {
+    return this.#channel.call('batchIds', {});
+  }
+
+  /** Returns those of the batches that exist, until they have `bytes`. */
+  async batches(ids: readonly bigint[], bytes: number): Promise<BatchPage> {
+    return ids.length === 0 ? { batches: [] } : this.#channel.call('batches', { ids, bytes });
+  }
+
+  /** Their events MUST be in the journal. */
+  dropBatches(ids: readonly bigint[]) {
+    return this.#channel.call('dropBatches', { ids });
+  }
+
+  erase() {
+    return this.#channel.call('erase', {});
+  }
+
+  async cut(): Promise<StoreCut & Pick<BatchPage, 'batches'>> {
+    const { cut, ...facts } = await this.#channel.call('cut', {});
+    return {
+      ...facts,
+      next: (since) => this.#channel.call('readCut', { cut, since }),
+      ledger: () => this.#channel.call('readLedger', { cut }),
+      close: () => this.#channel.call('closeCut', { cut }),
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#channel.call('close', {}).finally(() => this.#channel.end('the store is closed'));
+    return this.#closing;
+  }
+}
+
+/** Copies views out of Node's shared buffer pool, because `postMessage` would clone the whole underlying buffer. */
+function detached(change: StoreChange): StoreChange {
+  const { event: _event, copies: _copies, batch, ...rows } = change;
+  return {
+    ...rows,
+    put: (change.put ?? []).map((row) => ({ ...row, content: own(row.content), mac: own(row.mac) })),
+    ...(batch && { batch: { ...batch, data: own(batch.data), mac: own(batch.mac) } }),
+  };
+}
+
+const own = (bytes: Uint8Array): Uint8Array =>
+  bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);

@@ -1,0 +1,81 @@
+/**
+ * Decides which due job starts next. The table is in order of due time, so an account with ten thousand due jobs would
+ * delay the deletion of another account's key until all of them have run. Instead, the due jobs are read into one lane
+ * for each account and kind, and the lanes take turns.
+ */
+import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
+import type { Rows, Stored } from '../database/rows-contract.ts';
+import { dueTimeOf, idBefore, type JobRecord, jobTable, kindPrefix } from './job-record.ts';
+
+type Job = Stored<JobRecord>;
+
+const FIRST_PAGE = 32;
+const PAGE = 500;
+/** A lane keeps at most this many jobs in memory. */
+const LANE_JOBS = 1000;
+/** A long backlog is read again only after some polls, so that it costs this many rows for each poll. */
+const ROWS_PER_POLL = 256;
+/** The polls in between read the newest jobs. A job is committed a little later than it is due, so these reads overlap. */
+const OVERLAP_MS = 2000;
+
+/** Yields the jobs of a kind that became due from `since` to `now`, earliest first. */
+export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 0): AsyncGenerator<Job> {
+  for (let range = { after: idBefore(kind, since), limit: FIRST_PAGE }; ; ) {
+    const page = await rows.scan(jobTable, kindPrefix(kind), range);
+    yield* page.filter(({ id }) => dueTimeOf(id) <= now);
+    const after = page[range.limit - 1]?.id;
+    if (after === undefined || dueTimeOf(after) > now) return;
+    range = { after, limit: PAGE };
+  }
+}
+
+export class DueJobs {
+  readonly #rows: Rows;
+  readonly #lanes = new RoundRobin<string>();
+  /** The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found again. */
+  readonly #jobs = new Map<string, Job | undefined>();
+  #pollsToSkip = 0;
+  #readAt = 0;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Call it at each poll. It reads the due jobs of these kinds, and keeps those that are `wanted`. */
+  async refresh(kinds: readonly string[], now: number, isWanted: (job: Job) => boolean): Promise<void> {
+    const readsAll = this.#lanes.size === 0 || this.#pollsToSkip-- <= 0;
+    const since = readsAll ? 0 : Math.max(0, Math.floor(this.#readAt - OVERLAP_MS));
+    if (readsAll) for (const id of this.#jobs.keys()) this.#jobs.set(id, undefined);
+    let count = 0;
+    for (const kind of kinds)
+      for await (const job of jobsDueAt(this.#rows, kind, now, since)) {
+        count += 1;
+        if (isWanted(job)) this.#add(job);
+      }
+    this.#readAt = now;
+    if (readsAll) this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
+  }
+
+  /** Removes the first job of the next lane that can start. The row may have changed since it was read. */
+  take(canStart: (job: Job) => boolean): Job | undefined {
+    for (;;) {
+      const id = this.#lanes.take((_, first) => {
+        const job = this.#jobs.get(first);
+        return job === undefined || canStart(job);
+      });
+      if (id === undefined) return undefined;
+      const job = this.#jobs.get(id);
+      this.#jobs.delete(id);
+      if (job !== undefined) return job;
+    }
+  }
+
+  #add(job: Job): void {
+    const lane = `${job.value.payload.account} ${job.value.kind}`;
+    if (!this.#jobs.has(job.id)) {
+      if (this.#lanes.sizeOf(lane) >= LANE_JOBS) return;
+      this.#lanes.add(lane, job.id);
+    }
+    this.#jobs.set(job.id, job);
+  }
+}

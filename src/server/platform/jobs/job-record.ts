@@ -1,0 +1,119 @@
+/**
+ * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come first in
+ * a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { Json, JsonObject } from '../../../base/text/json.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { scanAll, scanPages } from '../database/scan-all.ts';
+import { defineTable, joinChanges } from '../database/table.ts';
+
+export interface JobRequest {
+  /** Identifies the job's subject. The same id may be scheduled many times. */
+  readonly id: string;
+  /** Lower-case letters, digits and hyphens. */
+  readonly kind: string;
+  /** Milliseconds since the epoch. */
+  readonly due: number;
+  readonly payload: JsonObject;
+  /**
+   * The account that pays for the row in the ledger. Set it if a tenant can pile up such jobs for a long time. The jobs
+   * of a legal order MUST NOT have it, because the account's usage would reveal them.
+   */
+  readonly payer?: string;
+}
+
+export interface JobRecord extends JobRequest {
+  /** The handler's progress, from which the next run continues; null at first. */
+  readonly cursor: Json;
+  /** The number of failed runs. */
+  readonly failures: number;
+  /** The number of runs that never gave their lease back, since the cursor last changed. Absent means 0. */
+  readonly crashes?: number;
+  readonly lease: { readonly owner: string; readonly until: number } | null;
+}
+
+/** Durable background jobs and timers. */
+export const jobTable = defineTable<JobRecord>({
+  name: 'job',
+  sinceSchema: 9,
+  secret: 'none',
+  // A job can be all that a call commits, as for a rotation of the domain key.
+  backup: 'sync',
+  isDeciding: false,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: { of: ({ value: { payer } }) => (payer === undefined ? undefined : { account: payer }) },
+});
+
+const KIND = /^[a-z][a-z0-9-]{0,62}$/;
+const DUE_DIGITS = 15;
+
+/**
+ * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at least once.
+ */
+export function schedule({ id, kind, due, payload, payer }: JobRequest): RowsChange {
+  return putJob(due, {
+    id,
+    kind,
+    due,
+    payload,
+    ...(payer && { payer }),
+    cursor: null,
+    failures: 0,
+    lease: null,
+  });
+}
+
+/** Returns the change that undoes `schedule`. A job that is due at `now` stays, because it may be running. */
+export async function unschedule(
+  rows: Rows,
+  { id, kind, due, payload }: JobRequest,
+  now: number,
+): Promise<RowsChange> {
+  if (due <= now) return {};
+  const jobs = await Array.fromAsync(scanAll(rows, jobTable, `${idBefore(kind, due)}/${id}/`));
+  // Subjects in different Regions or accounts can have the same id.
+  const own = jobs.filter(({ value }) => canonicalJson(value.payload) === canonicalJson(payload));
+  return joinChanges(own.map(jobTable.delete));
+}
+
+/** Returns the change that inserts a job due at `at`. Throws RangeError for an invalid kind or time. */
+export function putJob(at: number, value: JobRecord): RowsChange {
+  if (!KIND.test(value.kind))
+    throw new RangeError('a job kind must be lower-case letters, digits and hyphens');
+  return jobTable.insert(`${idBefore(value.kind, at)}/${value.id}/${randomUUID()}`, value);
+}
+
+/** Returns the prefix for scanning the jobs of one kind, earliest first. */
+export const kindPrefix = (kind: string): string => `${kind}/`;
+
+/** Returns an id that sorts before the jobs of a kind that are due at `at` or later, and after all earlier ones. */
+export const idBefore = (kind: string, at: number): string => `${kindPrefix(kind)}${sortable(at)}`;
+
+/** Extracts the due time from a row id, in milliseconds since the epoch. */
+export const dueTimeOf = (rowId: string): number => {
+  const start = rowId.indexOf('/') + 1;
+  return Number(rowId.slice(start, start + DUE_DIGITS));
+};
+
+/** The longest pause before a job is tried again, in milliseconds. */
+export const MAX_PAUSE_MS = 3_600_000;
+
+/** Whether a job of a kind should have run by `now`. One that waits for a retry has a later id, but keeps its `due`. */
+export async function hasOverdueJob(rows: Rows, kind: string, now: number): Promise<boolean> {
+  for await (const { id, value } of scanPages((page) => rows.scan(jobTable, kindPrefix(kind), page), 16)) {
+    if (value.due <= now) return true;
+    if (dueTimeOf(id) > now + MAX_PAUSE_MS) break;
+  }
+  return false;
+}
+
+function sortable(due: number): string {
+  if (!Number.isSafeInteger(due) || due < 0 || due >= 10 ** DUE_DIGITS)
+    throw new RangeError('a due time must be milliseconds since the epoch');
+  return String(due).padStart(DUE_DIGITS, '0');
+}

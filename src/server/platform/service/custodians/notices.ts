@@ -1,0 +1,65 @@
+/**
+ * The records of legal orders that tenants and the custody report may read. No row exists before notice is given, so
+ * readers of these tables need no filter to respect a delay.
+ */
+
+import { hash } from 'node:crypto';
+import type { AccountId } from '../../../../base/ids.ts';
+import type { Rows } from '../../database/rows-contract.ts';
+import { scanAll } from '../../database/scan-all.ts';
+import { defineTable } from '../../database/table.ts';
+
+export type OrderTerms = {
+  readonly id: string;
+  readonly account: AccountId;
+  readonly authority: string;
+  /** The authority's jurisdiction, as in custody declarations: `US`. */
+  readonly law: string;
+  readonly basis: string;
+  /** The hexadecimal SHA-256 of the document that was served. */
+  readonly documentHash: string;
+  /** The authority's age recipient. */
+  readonly recipient: string;
+  /** Each entry is `s3://BUCKET/PREFIX` or an ARN. */
+  readonly scope: readonly string[];
+  /** The number of ciphertexts that came with the order. */
+  readonly ciphertexts: number;
+};
+
+/** Times are milliseconds since the epoch. */
+export type Notice = OrderTerms & { readonly approved: number; readonly noticed: number };
+
+/** Orders are evidence, so they survive a reset, and a backup must not lose them. */
+export const orderRecords = {
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+} as const;
+
+/** Ids are `<account>/<order>`. */
+export const noticeTable = defineTable<Notice>({ name: 'order-notice', ...orderRecords });
+
+/** Returns the orders of which the account has had notice, oldest first. */
+export async function noticedOrders(rows: Rows, account: AccountId): Promise<readonly Notice[]> {
+  const all = await Array.fromAsync(scanAll(rows, noticeTable, `${account}/`), ({ value }) => value);
+  return all.sort((a, b) => a.noticed - b.noticed);
+}
+
+export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'law'>;
+
+/** An order has a row for each item, resource and key of which it disclosed content: `<hash of name>/<order>`. */
+export const disclosedTable = defineTable<Disclosed>({ name: 'order-disclosed', ...orderRecords });
+
+/** `name` is an ARN, `<ARN>/<item>`, or a result of `serviceKeyName` or `resourcesName`. */
+export const disclosedPrefix = (name: string): string => `${hash('sha256', name, 'hex')}/`;
+
+/** Names the keys that services hold for an account, such as its S3 root. */
+export const serviceKeyName = (account: AccountId): string => `service keys of ${account}`;
+
+/** Names all resources of an account other than buckets. Their copies have no recorded source. */
+export const resourcesName = (account: AccountId): string => `resources of ${account}`;

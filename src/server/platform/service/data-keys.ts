@@ -1,0 +1,116 @@
+/** Data keys from KMS, with which services encrypt what they store. */
+
+import type { Call } from '../../../base/aws/call.ts';
+import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
+import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
+
+type CallFacts = Pick<Call, 'caller' | 'region'>;
+
+/** The pipeline's `invoke` for an operation of KMS. Rejects with ServiceError. */
+export type InvokeKms = (
+  operation: 'GenerateDataKey' | 'Decrypt',
+  call: CallFacts,
+  input: Readonly<Record<string, unknown>>,
+) => Promise<unknown>;
+
+export interface KmsDataKey {
+  readonly plaintext: Uint8Array;
+  readonly wrapped: Uint8Array;
+  readonly keyArn: string;
+  readonly materialId: string;
+}
+
+interface Generated {
+  readonly Plaintext: Uint8Array;
+  readonly CiphertextBlob: Uint8Array;
+  readonly KeyId: string;
+  readonly KeyMaterialId?: string;
+}
+
+/** A value that is encrypted under a data key of its own, for a row: docs/internals/formats/encrypted-value.md. */
+export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
+  readonly format: 1;
+  /** The data key as KMS encrypted it, in base64. */
+  readonly wrapped: string;
+  /** The AES-256-GCM ciphertext and tag, in base64. The key is used once, so the nonce is fixed. */
+  readonly ciphertext: string;
+}
+
+/** Besides names that begin with `aws:`, AWS's services use these. */
+const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
+
+/** Whether the context is that of a service's data key. A legal order refuses to decrypt such a ciphertext. */
+export const isServiceContext = (context: EncryptionContext): boolean =>
+  Object.keys(context).some((name) => name.startsWith('aws:') || SERVICE_NAMES.includes(name));
+
+const NO_AAD = Buffer.alloc(0);
+
+/** Calls KMS on behalf of a service's caller, in the Region of the call, so that the caller's permissions apply. */
+export class DataKeys {
+  readonly #invoke: InvokeKms;
+
+  constructor(invoke: InvokeKms) {
+    this.#invoke = invoke;
+  }
+
+  /** Generates a 32-byte data key, which the caller erases. `key` is any key identifier that KMS accepts. */
+  async generate(call: CallFacts, key: string, context: EncryptionContext): Promise<KmsDataKey> {
+    if (!isServiceContext(context))
+      throw new TypeError(
+        'the context must identify the resource, under a name that isServiceContext accepts',
+      );
+    const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
+    const made = (await this.#invoke('GenerateDataKey', call, input)) as Generated;
+    return {
+      plaintext: made.Plaintext,
+      wrapped: made.CiphertextBlob,
+      keyArn: made.KeyId,
+      materialId: made.KeyMaterialId ?? '',
+    };
+  }
+
+  /** Decrypts a wrapped data key. The caller erases the result. */
+  async unwrap(
+    call: CallFacts,
+    keyArn: string,
+    wrapped: Uint8Array,
+    context: EncryptionContext,
+  ): Promise<Uint8Array> {
+    const input = { KeyId: keyArn, CiphertextBlob: wrapped, EncryptionContext: context };
+    const opened = await this.#invoke('Decrypt', call, input);
+    return (opened as { readonly Plaintext: Uint8Array }).Plaintext;
+  }
+
+  /** Encrypts a small value. `context` MUST identify the resource, so that the value is useless in another row. */
+  async encrypt(
+    call: CallFacts,
+    key: string,
+    context: EncryptionContext,
+    value: Uint8Array,
+  ): Promise<EncryptedValue> {
+    const { plaintext, wrapped, ...under } = await this.generate(call, key, context);
+    const { ciphertext, tag } = gcmEncrypt(plaintext, FIXED_NONCE, NO_AAD, value);
+    plaintext.fill(0);
+    return {
+      format: 1,
+      ...under,
+      wrapped: Buffer.from(wrapped).toString('base64'),
+      ciphertext: Buffer.concat([ciphertext, tag]).toString('base64'),
+    };
+  }
+
+  /** Rejects with the error of KMS if the caller may not use the key, or if `context` differs. */
+  async decrypt(call: CallFacts, value: EncryptedValue, context: EncryptionContext): Promise<Uint8Array> {
+    if (value.format !== 1) throw new Error('an encrypted value has an unknown format');
+    const key = await this.unwrap(call, value.keyArn, Buffer.from(value.wrapped, 'base64'), context);
+    const opened = gcmOpen(key, FIXED_NONCE, NO_AAD, Buffer.from(value.ciphertext, 'base64'));
+    key.fill(0);
+    if (opened === undefined) throw new Error('an encrypted value is damaged');
+    return opened;
+  }
+
+  /** Returns data keys whose calls pass through `wrap`, which can translate the errors of KMS. */
+  through(wrap: (invoke: InvokeKms) => InvokeKms): DataKeys {
+    return new DataKeys(wrap(this.#invoke));
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Changes that services make without a request (create, rotate, destroy keys), journalled as service
+ * events of CloudTrail.
+ */
+
+import { randomUUID } from 'node:crypto';
+import type { Caller } from '../../../base/aws/call.ts';
+import { INTERNAL_ADDRESS } from '../../../base/aws/source-address.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { AccountId, AccountRegion } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { Ledger } from '../api/ledger.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+
+const callerOf = (source: string, account: AccountId): Caller => ({
+  type: 'AWSService',
+  account,
+  arn: source,
+  principalId: source,
+  invokedBy: INTERNAL_ADDRESS,
+});
+
+export interface ServiceEventParts {
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly rows: Rows;
+  readonly ledger?: Pick<Ledger, 'commit'>;
+  readonly journal: Journal;
+  readonly clock: Clock;
+}
+
+export interface EventStart {
+  readonly eventId: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+}
+
+export interface ServiceEvent<Name extends string> extends EventStart, AccountRegion {
+  readonly name: Name;
+  readonly resources: readonly string[];
+  readonly additionalEventData: JsonObject;
+  /** Set it if a tenant's call has caused the change. It is then refused if the account is at its limit. */
+  readonly isRequested?: true;
+}
+
+export interface EventsOf<Name extends string> {
+  begin(): EventStart;
+  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  commit(change: RowsChange, event: ServiceEvent<Name>): Promise<void>;
+}
+
+/** Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the event. */
+export function serviceEvents(
+  source: string,
+  { encodeEvent, rows, ledger, journal, clock }: ServiceEventParts,
+): EventsOf<string> {
+  return {
+    begin: () => ({ eventId: randomUUID(), time: clock.now() }),
+    async commit(
+      change,
+      { eventId, time, account, region, name, resources, additionalEventData, isRequested },
+    ) {
+      const event = encodeEvent({
+        id: eventId,
+        requestId: eventId,
+        time,
+        type: 'AwsServiceEvent',
+        source,
+        name,
+        account,
+        region,
+        readOnly: false,
+        caller: callerOf(source, account),
+        sourceIp: INTERNAL_ADDRESS,
+        userAgent: INTERNAL_ADDRESS,
+        resources,
+        uses: [],
+        requestParameters: null,
+        responseElements: null,
+        additionalEventData,
+      });
+      if (isRequested && ledger) await ledger.commit({ ...change, event }, 'refused');
+      else await rows.commit({ ...change, event });
+      await journal.append(event);
+    },
+  };
+}

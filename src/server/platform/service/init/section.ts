@@ -1,0 +1,65 @@
+/** A list in an init file, such as `keys`, and the parts of schemas that such lists share. */
+
+import type { TSchema } from 'typebox';
+import Type from 'typebox';
+import { ServiceError } from '../../../../base/errors.ts';
+import type { SchemaProblem } from '../../../../base/text/schema.ts';
+import type { Attachment } from '../../../../policy/document.ts';
+import { PolicyError, readPolicy } from '../../../../policy/document.ts';
+import type { InitCalls } from './calls.ts';
+import type { InitHistory } from './history.ts';
+
+export interface InitSection<Item = object> {
+  readonly name: string;
+  readonly item: TSchema;
+  /** Members that must not influence what the server stores about the file. */
+  readonly secrets: readonly string[];
+  /** Members that need `--dev`, each with what it chooses. */
+  readonly devOnly: Readonly<Record<string, string>>;
+  /** Finds what is wrong with an item that fits the schema. `path` leads to the item. */
+  problems(item: Item, path: readonly string[], folder: string): Iterable<SchemaProblem>;
+  /** Creates what is missing, updates what differs, and deletes nothing. Rejects with ServiceError. */
+  apply(item: Item, calls: InitCalls, context: InitContext): Promise<void>;
+}
+
+/** An item is applied in its `region`, by default that of its document. */
+export type InitItem = Readonly<Record<string, unknown>> & { readonly region?: string };
+
+export interface InitContext {
+  readonly history: InitHistory;
+  /** The folder against which relative paths are resolved. */
+  readonly folder: string;
+  /** Applies the items of a nested list, so that an error names the line of its item. */
+  each<Item>(
+    list: string,
+    items: readonly Item[] | undefined,
+    apply: (item: Item) => Promise<void>,
+  ): Promise<void>;
+}
+
+/** Returns the problem of a policy, if there is one. `check` makes further checks of its text. */
+export function policyProblems(
+  path: readonly string[],
+  document: unknown,
+  attachment: Attachment,
+  check?: (text: string) => void,
+): SchemaProblem[] {
+  if (document === undefined) return [];
+  try {
+    readPolicy(document, attachment);
+    check?.(JSON.stringify(document));
+    return [];
+  } catch (error) {
+    if (!(error instanceof PolicyError || error instanceof ServiceError)) throw error;
+    return [{ path, message: `${path.join('.')}: ${error.message}` }];
+  }
+}
+
+export const members = { additionalProperties: false };
+export const policy = (description: string) => Type.Object({}, { description });
+export const tags = Type.Optional(
+  Type.Record(Type.String(), Type.String(), { description: 'Names and values.' }),
+);
+export const region = Type.Optional(
+  Type.String({ pattern: '^([a-z]+-){2,3}[0-9]{1,2}$', description: 'Default: the Region of the document.' }),
+);

@@ -1,0 +1,67 @@
+/** Defines operations whose input and output are typed by the service's model. */
+import type { Call, Operation, Resolution, Target } from '../../../base/aws/call.ts';
+import type { InputOf, Model, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type { Fields } from '../api/services.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+
+export type ServiceCall = Call<RowsChange>;
+
+/** An operation whose types have been checked and erased, so that all operations of a service fit one list. */
+export interface OperationRow<Deps, Member extends string = string> {
+  readonly name: string;
+  readonly readOnly: boolean;
+  /** The input members that the operation handles. A request with another member fails as unsupported. */
+  readonly accepts: readonly Member[] | 'all';
+  /** The input members that the journal shows. A sensitive one stops the server from starting. */
+  readonly audit: readonly Member[];
+  /** The actions that it needs, if they are not named after it. */
+  readonly actions?: readonly string[];
+  bind(deps: Deps, action: string): Behaviour;
+}
+
+/** `audit` is only for a service that decodes its own requests, whose inputs have no shapes. */
+export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, 'resolve' | 'run'> &
+  Partial<Pick<Operation, 'audit'>>;
+
+/** An operation by name, or the row of one that clients cannot call, with its input. */
+export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];
+
+/**
+ * Returns what a call must be authorised for; resolvers.ts has the usual ones. `resolved` is called only after
+ * authorisation, so it may reveal that a resource is missing. The event names the resources of `journalled`, by default
+ * those of all targets.
+ */
+export type Resolver<Input, Found, Deps> = (
+  input: Input,
+  call: ServiceCall,
+  deps: Deps,
+  action: string,
+) => MaybePromise<Resolution<() => Found> & { readonly journalled?: readonly Target[] }>;
+
+interface TypedRow<Input, Output, Found, Deps>
+  extends Omit<OperationRow<Deps, keyof Input & string>, 'name' | 'bind'> {
+  readonly on: Resolver<Input, Found, Deps>;
+  run(input: Input, call: ServiceCall, found: Found, deps: Deps): MaybePromise<Output>;
+}
+
+/** Returns a service's `operation` function: `operationsOf<typeof model, Deps>()`. */
+export const operationsOf =
+  <M extends Model, Deps>() =>
+  <N extends NameIn<M>, Found>(
+    name: N,
+    { on, run, ...row }: TypedRow<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
+  ): OperationRow<Deps> & { readonly name: N } => ({
+    name,
+    ...row,
+    bind: (deps, action) => ({
+      async resolve(input, call) {
+        const resolution = await on(input, call, deps, action);
+        const { resources } = call.record;
+        for (const { resource } of resolution.journalled ?? resolution.targets)
+          if (resource !== '*' && !resources.includes(resource)) resources.push(resource);
+        return resolution;
+      },
+      run: (input, call, found: () => Found) => run(input, call, found(), deps),
+    }),
+  });

@@ -1,0 +1,133 @@
+/** Defines operations of the operator's socket. */
+import type { Call, Operation } from '../../../../base/aws/call.ts';
+import type { ValueOf } from '../../../../base/aws/operator-shapes.ts';
+import type { StructureShape } from '../../../../base/aws/shape.ts';
+import { type AccountId, assertDefined, parseAccountId } from '../../../../base/ids.ts';
+import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
+import type { Json, JsonObject } from '../../../../base/text/json.ts';
+import { OPERATOR_SERVICE } from '../../auth/authorizer.ts';
+import type { RowsChange } from '../../database/rows-contract.ts';
+import type { ApprovedAction } from '../custodians/actions.ts';
+import type { CoveredAction, Rules } from '../custodians/rules.ts';
+import { type Declaration, type DeclaredName, declarations } from './declarations.ts';
+
+/** The account under which the journal lists what operators do. No tenant can have it. */
+export const OPERATOR_ACCOUNT: AccountId = assertDefined(parseAccountId('999999999999'), 'account');
+
+export interface OperatorCall extends Call<RowsChange> {
+  /** It is set if custodians approved the call. `commit` then also spends the request and journals its signatures. */
+  readonly approved?: ApprovedAction;
+}
+
+export interface Description {
+  /** Full sentences that say what will happen. A request is void once they change. */
+  readonly effects: readonly string[];
+  /** The accounts whose logs get the action, its signatures and its review. */
+  readonly accounts: readonly AccountId[] | 'all';
+  /**
+   * Values that never recur, such as versions of rows, for whatever could change and then change back. A request is
+   * void once they change, so it does not revive when its sentences are true again.
+   */
+  readonly boundTo: readonly number[];
+}
+
+/**
+ * The part of an operation that needs approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
+ * MUST call `commit`, with the rows of the action or of its job, before any effect that could happen twice.
+ */
+export interface Coverage<Input> {
+  /** Returns true for input that needs no approval, such as a dry run. */
+  isExempt?(input: Input): boolean;
+  /**
+   * Describes the action for its approvers, or throws ServiceError if it cannot be done. It is called again before
+   * `run`, and the request is refused if the sentences have changed.
+   */
+  describe(input: Input): MaybePromise<Description>;
+  /** Set only for the action that repairs a log which witnesses can no longer cosign. */
+  readonly isUnwitnessed?: true;
+  /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
+  newRules?(input: Input): Promise<Rules>;
+}
+
+export interface OperatorOperation<Name extends string = string, Input = unknown, Output = unknown>
+  extends Operation<unknown, unknown, unknown, RowsChange> {
+  readonly name: Name;
+  /** Carries the types of its JSON for api.ts, and never has a value. */
+  readonly types?: { readonly input: Input; readonly output: Output };
+  readonly declaration: Declaration;
+  readonly approval: (Coverage<JsonObject> & { readonly action: CoveredAction }) | 'none';
+}
+
+interface OperationDefinition<
+  Name extends string,
+  Input extends StructureShape,
+  Output extends StructureShape,
+> {
+  readonly name: Name;
+  readonly input: Input;
+  readonly output: Output;
+  readonly readOnly: boolean;
+  /** Input members that the journal shows. Never a secret. */
+  readonly audit: readonly (keyof Input['members'] & string)[];
+  run(input: ValueOf<Input>, call: OperatorCall): Promise<ValueOf<Output>> | ValueOf<Output>;
+}
+
+/** An operation has `approval` exactly if its declaration has an action. */
+type ApprovalOf<Declared, Input> = Declared extends { readonly action: CoveredAction }
+  ? { readonly approval: Coverage<Input> }
+  : { readonly approval?: never };
+
+/**
+ * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the shapes, so
+ * using a member that is not sent on the wire is a compile error.
+ */
+export function operatorOperation<
+  const Name extends DeclaredName,
+  Input extends StructureShape,
+  Output extends StructureShape,
+>(
+  row: OperationDefinition<Name, Input, Output> &
+    NoInfer<ApprovalOf<(typeof declarations)[Name], ValueOf<Input>>>,
+): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
+  return unlistedOperation<Name, Input, Output>(declarations[row.name], row, row.approval);
+}
+
+/** Builds an operation that the documentation does not list, because it is derived from another one. */
+export function unlistedOperation<
+  const Name extends string,
+  Input extends StructureShape,
+  Output extends StructureShape,
+>(
+  declaration: Declaration,
+  row: OperationDefinition<Name, Input, Output>,
+  coverage?: Coverage<never>,
+): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
+  const { name, input, output, readOnly } = row;
+  const { action } = declaration;
+  return {
+    name,
+    input,
+    output,
+    readOnly,
+    declaration,
+    approval:
+      action === undefined
+        ? 'none'
+        : { ...(assertDefined(coverage, 'coverage') as Coverage<JsonObject>), action },
+    resolve: (_, { account }) => ({
+      resolved: null,
+      targets: [{ action: `${OPERATOR_SERVICE}:${name}`, resource: '*', account }],
+    }),
+    run: (given, call) => row.run(given as ValueOf<Input>, call),
+    audit: (given) => shownMembers(given as JsonObject, row.audit),
+  };
+}
+
+function shownMembers(input: JsonObject, members: readonly string[]): JsonObject {
+  const shown: Record<string, Json> = {};
+  for (const member of members) {
+    const value = input[member];
+    if (value !== undefined) shown[member.charAt(0).toLowerCase() + member.slice(1)] = value;
+  }
+  return shown;
+}

@@ -1,0 +1,179 @@
+/** What a server gives to each service when it starts. */
+
+import type { Call } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { FreeSpace } from '../../../base/files/disk-space.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Device } from '../../../keys/hsm-host/devices.ts';
+import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
+import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import type { Ledger } from '../api/ledger.ts';
+import type { AccountLog, ServerJournal } from '../audit/contract.ts';
+import type { LogTree } from '../audit/log-tree.ts';
+import type { Audit } from '../audit/open-audit.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { SessionKeys } from '../auth/session.ts';
+import type { LeaderWork } from '../database/leader.ts';
+import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
+import type { ClockGuard } from '../jobs/clock-guard.ts';
+import type { DataKeys } from './data-keys.ts';
+import type { EventsOf } from './events.ts';
+import type { OperationRequest } from './operation.ts';
+import type { ResourceType } from './resource.ts';
+
+/** The part that all services share. */
+export interface SharedPlatform {
+  readonly rows: Rows;
+  /** `call.commit` applies the limits of accounts. Use this for anything else that a tenant can add. */
+  readonly ledger: Pick<
+    Ledger,
+    'commit' | 'reserve' | 'describe' | 'heldOfShare' | 'storageLimit' | 'blocks'
+  >;
+  readonly feed: ChangeFeed;
+  /** Undefined if the database has only one server. */
+  readonly peers?: Peers | undefined;
+  readonly clock: Clock;
+  /** Decides whether the clock can be trusted for deletions. */
+  readonly guard: ClockGuard;
+  readonly log: Log;
+  readonly engine: Engine;
+  readonly hsmHost: HsmHosts;
+  readonly volumeHost: VolumeClient;
+  readonly authorizer: Authorizer;
+  readonly backup: BackupView;
+  /** Reads the journal and the views that are derived from it. */
+  readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
+    readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
+  };
+  readonly tree: LogTree;
+  /** Whether this node refuses rows of an account, because they contradict the journal. */
+  readonly hasRefusedRows: (account: string) => Promise<boolean>;
+  /** A reload of the settings replaces `current`. */
+  readonly live: { readonly current: ServiceSettings };
+  /** Closes what it was given, in reverse order, when the server stops or fails to start. */
+  readonly closing: AsyncDisposableStack;
+  sessionKeys(): SessionKeys;
+  /** The roots of attestation documents in PEM. Undefined means AWS's, and null that none is trusted. */
+  readonly attestationRoots?: string | null | undefined;
+  /** Makes deleted rows unrecoverable from the database. */
+  erase(): Promise<void>;
+  /** Starts the jobs that are due now, instead of at the next poll. */
+  wakeJobs(): void;
+  /** Runs `work` on every node, once all services have started and a restored server is promoted. */
+  onReady(work: () => void): void;
+  /** Runs background work on the leader, from the same moment until the server stops. Jobs run there already. */
+  whileLeading(work: LeaderWork): void;
+}
+
+/** The parts that a node needs because other nodes use its database. */
+export interface Peers {
+  /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
+  readonly catchUp: () => Promise<unknown>;
+  /** Returns the space that is left in the database, as measured within the last seconds. */
+  readonly databaseSpace: () => FreeSpace;
+}
+
+/** What services must respect so that backups and restores are exact. */
+export interface BackupView {
+  /**
+   * Call it when no row names some content any more. It resolves when backups no longer need that content, or with
+   * false if the server is stopping or may be behind its repository; the content MUST then stay.
+   */
+  readonly mayRemove: () => Promise<boolean>;
+  /**
+   * Resolves with false if there is a repository, and it has not answered since this server began to lead. It may then have
+   * a later state, in which a deletion was cancelled, so timers MUST NOT destroy anything.
+   */
+  readonly isCompared: () => Promise<boolean>;
+  /** Returns the row ids of the key material that no response may use yet, or undefined if there is none. */
+  readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
+  /** Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by `payload.account`. */
+  readonly isSuspended: (account: string) => boolean;
+  /** A restored server MUST NOT change anything outside its data folder until it is promoted. */
+  readonly isDrill: () => boolean;
+}
+
+export interface Platform extends SharedPlatform {
+  /** All services of the server. */
+  readonly services: readonly {
+    readonly name: string;
+    readonly resources: readonly ResourceType<object>[];
+  }[];
+  /** Journals what this service does without a request. */
+  readonly events: EventsOf<string>;
+  /** Calls KMS with the caller's permissions, via this service. */
+  readonly dataKeys: DataKeys;
+  /** Calls an operation with the caller's permissions, via this service. Rejects with ServiceError. */
+  invoke(
+    service: string,
+    request: OperationRequest,
+    call: Pick<Call, 'caller' | 'region' | 'tlsVersion'>,
+  ): Promise<unknown>;
+  /** Starts another of `services` if necessary, and returns the result of its `start`. */
+  use<Started>(service: {
+    readonly name: string;
+    start(platform: Platform): MaybePromise<Started>;
+  }): Promise<Started>;
+}
+
+/** An entry of the operator's allow-list for the proxies of external key stores. */
+export interface AllowedProxy {
+  /** The host of the endpoint, in lower case. */
+  readonly host: string;
+  /** The private addresses and CIDR networks that the host may resolve to. */
+  readonly networks: readonly string[];
+  /** Default: 443. */
+  readonly port: number | undefined;
+  /** The certificates (PEM) that are trusted for this host, instead of the public CAs. */
+  readonly ca: string | undefined;
+  /** The deadline of each call. Default: AWS's, 250. */
+  readonly timeoutMs: number | undefined;
+}
+
+/** The settings that services read. server/settings/table.ts defines them. */
+export interface ServiceSettings {
+  /** Absolute, or `:memory:`. */
+  readonly data: string;
+  /** Every access key and signature is accepted. */
+  readonly dev: boolean;
+  /** In lower case. */
+  readonly s3Domain: string | null;
+  /** With `http`, SSE-C keys are also accepted over plain HTTP. */
+  readonly s3CustomerKeys: 'tls' | 'http';
+  /** Whether S3 accepts Signature Version 2 in URLs and forms. */
+  readonly s3OldSignatures: 'on' | 'off';
+  readonly tls: 'off' | 'auto';
+  /** Absolute paths of PEM files; both or neither. */
+  readonly tlsCert: string | null;
+  /** The Regions to serve. An empty list means all. */
+  readonly regions: readonly Region[];
+  /** `s3://BUCKET/PREFIX` if the content of objects is in a bucket. See `BucketSettings` for the next four. */
+  readonly objects: string | null;
+  readonly objectsEndpoint: string | null;
+  readonly objectsRegion: string;
+  readonly objectsCa: string | null;
+  readonly objectsCredentials: string | null;
+  /** For how many days unused content stays in that bucket if a copy of the server may need it. */
+  readonly objectsGraceDays: number;
+  /** 0: unfinished multipart uploads are kept. */
+  readonly abandonedUploadDays: number;
+  /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */
+  readonly anonymousRequests: number;
+  /** Customer managed KMS keys that an account may have in a Region. */
+  readonly keyQuota: number;
+  /** The devices of this machine. */
+  readonly devices: readonly Device[];
+  /** Whether AWS's per-second request quotas are enforced. */
+  readonly requestQuotas: 'off' | 'aws';
+  /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
+  readonly webIdentityIssuers: readonly string[];
+  readonly xksAllowList: readonly AllowedProxy[];
+  /** The networks in which tenants may add HSM machines. */
+  readonly hsmAllowList: readonly string[];
+  /** The first two octets of the addresses that HSMs listen on. */
+  readonly hsmNetwork: string;
+  readonly hsmPort: number;
+}

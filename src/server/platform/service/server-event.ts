@@ -1,0 +1,67 @@
+/** Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that changed. */
+import { randomUUID } from 'node:crypto';
+import type { Caller } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import { OPERATOR_ACCOUNT } from './operator/operation.ts';
+
+export interface EventParts {
+  readonly journal: Journal;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly clock: Clock;
+  /** The Region that such entries have. */
+  readonly region: Region;
+}
+
+/** The event source of the operator's calls and of Lockholm's own acts. */
+export const OPERATOR_EVENTS = 'lockholm';
+const ITSELF = 'Lockholm';
+const caller: Caller = Object.freeze({
+  type: 'AWSService',
+  account: OPERATOR_ACCOUNT,
+  arn: OPERATOR_EVENTS,
+  principalId: OPERATOR_EVENTS,
+  invokedBy: ITSELF,
+});
+
+/** Encodes an event whose caller is Lockholm itself. `facts` MUST NOT contain plaintext, keys or tokens. */
+export function encodeServerEvent(
+  { encodeEvent, clock, region }: EventParts,
+  name: string,
+  facts: JsonObject,
+  resources: readonly string[] = [],
+  account = OPERATOR_ACCOUNT,
+): EncodedEvent {
+  const id = randomUUID();
+  return encodeEvent({
+    id,
+    requestId: id,
+    time: clock.now(),
+    type: 'LockholmEvent',
+    source: OPERATOR_EVENTS,
+    name,
+    account,
+    region,
+    readOnly: false,
+    caller,
+    sourceIp: ITSELF,
+    userAgent: ITSELF,
+    resources,
+    uses: [],
+    requestParameters: null,
+    responseElements: null,
+    additionalEventData: facts,
+  });
+}
+
+/** Calls `commit`, which must write the rows and the event in one transaction, and resolves when the journal has it. */
+export async function commitWithEvent(
+  { journal }: EventParts,
+  event: EncodedEvent,
+  commit: (event: EncodedEvent) => Promise<unknown>,
+): Promise<void> {
+  await commit(event);
+  await journal.append(event);
+}

@@ -1,0 +1,37 @@
+/**
+ * A subsystem is a part of the front that owns its tables and its work: each service, the log, the seal, backup and legal
+ * orders. The server derives its tables, its job handlers, the operator's API and its alerts from these definitions, so
+ * adding one of those touches only the folder that it belongs to. No member is optional, so an omission is a type error.
+ */
+
+import type { Table } from '../database/table.ts';
+import type { JobHandler } from '../jobs/job-runner.ts';
+import type { OperatorOperation } from './operator/operation.ts';
+import type { Problems } from './problems.ts';
+
+/** A definition is static, because the generators read it without a server. `Started` is its state in a running front. */
+export interface Subsystem<Started = unknown> {
+  /** The server refuses to write to a table that is not listed. */
+  readonly tables: readonly Table<object>[];
+  readonly problems: Problems<Started> | 'none';
+  /** Returns the handlers of durable jobs, by kind (server/platform/jobs/job-record.ts). */
+  jobs(started: Started): Readonly<Record<string, JobHandler>>;
+  /** Returns the operations that it adds to the operator's socket. */
+  operatorOperations(started: Started): readonly OperatorOperation[];
+}
+
+export interface RunningSubsystem<Definition = Subsystem> {
+  readonly definition: Definition;
+  readonly started: unknown;
+}
+
+/** Returns the job handlers of all subsystems. Throws if two have jobs of the same kind. */
+export function jobsOf(subsystems: readonly RunningSubsystem[]): Record<string, JobHandler> {
+  const handlers: Record<string, JobHandler> = {};
+  for (const { definition, started } of subsystems)
+    for (const [kind, handler] of Object.entries(definition.jobs(started))) {
+      if (Object.hasOwn(handlers, kind)) throw new Error(`two subsystems have jobs of kind ${kind}`);
+      handlers[kind] = handler;
+    }
+  return handlers;
+}

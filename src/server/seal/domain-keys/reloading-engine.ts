@@ -1,0 +1,24 @@
+/** Handles tokens that another front encrypted under a domain key that this front has not loaded yet. */
+import {
+  type Engine,
+  EngineError,
+  type MessageName,
+  type RequestOf,
+} from '../../../keys/engine/protocol/messages.ts';
+
+/**
+ * Wraps an engine so that a call that fails with `unknown-domain-key` is retried once, after `refresh`. A
+ * concurrent call may have loaded the new state, so it is retried even if `refresh` finds no change.
+ */
+export function reloadingEngine(engine: Engine, refresh: () => Promise<unknown>): Engine {
+  const again = async <N extends MessageName>(name: N, request: RequestOf<N>, error: unknown) => {
+    if (!(error instanceof EngineError && error.code === 'unknown-domain-key')) throw error;
+    await refresh();
+    return engine.call(name, request);
+  };
+  return {
+    call: (name, request) =>
+      engine.call(name, request).catch((error: unknown) => again(name, request, error)),
+    sessionOf: (name) => engine.sessionOf(name),
+  };
+}

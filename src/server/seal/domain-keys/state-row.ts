@@ -1,0 +1,46 @@
+/** The one row of table `domain`: the sealed domain state and its epoch. docs/internals/formats/domain-state.md, "Row". */
+
+import { hash } from 'node:crypto';
+import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
+import type { Row, Store } from '../../platform/database/contract.ts';
+import { lostState } from './errors.ts';
+
+export const domainRow = { table: 'domain', id: 'state' } as const;
+
+export interface SealedState {
+  readonly epoch: number;
+  readonly blob: Uint8Array;
+}
+export interface StoredState extends SealedState {
+  /** The version of the row. */
+  readonly version: number;
+}
+
+/** Returns the hexadecimal SHA-256 that identifies a state in the journal. */
+export const sealedHash = ({ blob }: SealedState): string => hash('sha256', blob, 'hex');
+
+/** Encodes a state as the row of table `domain`. */
+export function encodeState({ epoch, blob }: SealedState, version: number): Row {
+  const content = canonicalJson({ epoch, blob: Buffer.from(blob).toString('base64') });
+  // The state is sealed under the root key: it needs no MAC, and its own MAC key is inside.
+  return { ...domainRow, version, content: Buffer.from(content), mac: Buffer.alloc(0) };
+}
+
+/** Returns the stored state, or undefined in a new store. */
+export async function readState(store: Store): Promise<StoredState | undefined> {
+  const row = await store.get(domainRow.table, domainRow.id);
+  return row && decodeState(row);
+}
+
+/** Decodes the row. The epoch is unauthenticated until an engine has opened the blob. */
+export function decodeState({ version, content }: Pick<Row, 'version' | 'content'>): StoredState {
+  const { epoch, blob } = JSON.parse(Buffer.from(content).toString()) as { epoch: number; blob: string };
+  return { epoch, blob: Buffer.from(blob, 'base64'), version };
+}
+
+/** Rejects with DomainError if there is a journal but no domain state. */
+export async function requireStateOfJournal(journal: JournalStore, store: Store): Promise<void> {
+  // A new domain state would hide that the keys of this journal were lost.
+  if ((await journal.readHead()) !== undefined && (await readState(store)) === undefined) throw lostState();
+}

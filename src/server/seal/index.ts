@@ -1,0 +1,64 @@
+/** The seal, and the domain keys that it protects (docs/operate/seals.md). */
+
+import type { Clock } from '../../base/clock.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import type { LeaderWork } from '../platform/database/leader.ts';
+import { endedSealTable } from '../platform/database/nodes.ts';
+import { untypedTable } from '../platform/database/table.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
+import type { Subsystem } from '../platform/service/subsystem.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import type { RotationParts } from './domain-keys/rotation.ts';
+import { ROTATION_JOB, rotationJob } from './domain-keys/rotation.ts';
+import { startRotationSchedule } from './domain-keys/rotation-schedule.ts';
+import { describeDomain } from './operations/describe-domain.ts';
+import { revokeSessions } from './operations/revoke-sessions.ts';
+import { rotateDomainKey } from './operations/rotate-domain-key.ts';
+import type { SealParts } from './operations/seal.ts';
+import { sealOperations } from './operations/seal.ts';
+import { sealProblems } from './problems.ts';
+
+type StartedSeal = SealParts & RotationParts & { readonly clock: Clock };
+
+const CHECK_MS = 3_600_000;
+
+const operatorOperations = (parts: StartedSeal) => [
+  ...sealOperations(parts),
+  describeDomain(parts),
+  rotateDomainKey(parts),
+  revokeSessions(parts.domain),
+];
+
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
+export const sealSubsystem: Subsystem<StartedSeal> = {
+  // The domain state is written without `Rows`.
+  tables: [{ ...untypedTable('domain'), secret: 'domain-state' }, endedSealTable],
+  problems: sealProblems,
+  jobs: (parts) => ({ [ROTATION_JOB]: rotationJob(parts) }),
+  operatorOperations,
+};
+
+/** Tries the slots of the seal every hour, and has the leader rotate the domain key when that is due. */
+export function startSeal(
+  parts: StartedSeal & StartContext & { readonly events: EventParts },
+  whileLeading: (work: LeaderWork) => void,
+): StartedSeal {
+  const { seal, domain, rows, events, live, log, closing } = parts;
+  // A failure is recorded in the seal's state.
+  closing.defer(repeat(CHECK_MS, () => seal({ call: 'check' }).catch(() => undefined)));
+  whileLeading(() =>
+    startRotationSchedule({
+      ...events,
+      domain,
+      rows,
+      log: (event, facts) => log.warn(event, facts),
+      get rotationDays() {
+        return live.current.domainKeyRotationDays;
+      },
+    }),
+  );
+  return parts;
+}

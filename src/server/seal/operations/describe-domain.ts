@@ -1,0 +1,57 @@
+import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { DAY_MS } from '../../../base/clock.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
+import type { DomainOperationParts } from './rotate-domain-key.ts';
+
+export type DomainDescription = ValueOf<typeof output>;
+
+const key = structure({ Id: count, Created: text, AgeDays: count });
+const rotation = structure({ Phase: text, RowsSeen: count, TokensReEncrypted: count, FailedRuns: count });
+
+const output = structure(
+  {
+    Epoch: count,
+    CurrentKey: count,
+    Keys: listOf(key),
+    /** Set while a rotation is running. */
+    Rotation: rotation,
+  },
+  ['Rotation'],
+);
+
+/** Returns the epoch, the ids and ages of the domain keys, and the progress of a running rotation. */
+export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
+  operatorOperation({
+    name: 'DescribeDomain',
+    input: structure({}),
+    output,
+    readOnly: true,
+    audit: [],
+    async run() {
+      const status = await rotationStatus(rows);
+      const { epoch, currentKey, keys } = await domain.settled();
+      return {
+        Epoch: epoch,
+        CurrentKey: currentKey,
+        Keys: keys.map(({ id, created }) => ({
+          Id: id,
+          Created: isoTime(created),
+          AgeDays: Math.max(0, Math.floor((clock.now() - created) / DAY_MS)),
+        })),
+        ...(status === undefined ? {} : { Rotation: shown(status) }),
+      };
+    },
+  });
+
+const shown = ({
+  phase,
+  seen,
+  rewrapped,
+  failures,
+}: RotationStatus): DomainDescription['Rotation'] & object => ({
+  Phase: phase,
+  RowsSeen: seen,
+  TokensReEncrypted: rewrapped,
+  FailedRuns: failures,
+});

@@ -1,0 +1,21 @@
+import { count, structure } from '../../../base/aws/operator-shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { Domain } from '../domain-keys/domain.ts';
+
+/** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
+export const revokeSessions = (domain: Domain) =>
+  operatorOperation({
+    name: 'RevokeSessions',
+    input: structure({}),
+    output: structure({
+      /** The epoch of the domain state that has the new session key. */
+      Epoch: count,
+    }),
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      const { epoch } = await domain.revokeSessions();
+      call.record.additionalEventData = { epoch };
+      return { Epoch: epoch };
+    },
+  });

@@ -1,0 +1,159 @@
+/** The operator's operations on the seal: docs/operate/seals.md. */
+
+import { flag, structure } from '../../../base/aws/operator-shapes.ts';
+import { isAgeRecipient } from '../../../base/crypto/age.ts';
+import { validationError } from '../../../base/errors.ts';
+import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import {
+  type CallSeal,
+  type NewSlot,
+  newSlotShape,
+  type SealChange,
+  type SealState,
+  sealShape,
+  slotInWords,
+} from '../../../keys/seal/state.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import {
+  type Description,
+  type OperatorCall,
+  operatorOperation,
+} from '../../platform/service/operator/operation.ts';
+import { hsmFamilies } from '../rotation.ts';
+
+export interface SealParts {
+  readonly seal: CallSeal;
+  readonly rows: Rows;
+  /** Present on a node. `recordHost` shows its seal to the custody reports of all nodes. */
+  readonly joined?: { recordHost(): Promise<void> } | undefined;
+  /** Whether the server was restored from a backup, and has not been promoted. */
+  isRestoredCopy(): Promise<boolean>;
+}
+
+const MAX_SLOTS = 8;
+const ONLY_WRITTEN =
+  'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
+
+export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: SealParts) {
+  const changes = new TaskQueue();
+  const describe = async (change: SealChange): Promise<Description> => {
+    // A drill may share its seal with the real server, and may have older rules.
+    if (await isRestoredCopy())
+      throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
+    const state = await seal({ call: 'describe' });
+    const effects = await effectsOf(change, state);
+    const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;
+    const removals = state.RemovedSlots.filter(({ Id, Kind }) => Id === slot || Kind === slot).length;
+    return {
+      effects: node === undefined ? effects : [...effects, ONLY_WRITTEN],
+      accounts: 'all',
+      boundTo: [removals],
+    };
+  };
+  /** The change is journalled, and its approval is spent, before the seal is written. */
+  const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
+    changes.run(async () => {
+      await describe(change);
+      await seal({ call: 'prepare', ...change });
+      await call.commit({});
+      const state = await seal({ call: 'apply' });
+      await node?.recordHost();
+      return state;
+    });
+  return [
+    operatorOperation({
+      name: 'DescribeSeal',
+      input: structure({ Check: flag }, ['Check']),
+      output: sealShape,
+      readOnly: true,
+      audit: [],
+      run: ({ Check }) => seal({ call: Check ? 'check' : 'describe' }),
+    }),
+    operatorOperation({
+      name: 'Unseal',
+      input: structure({ Share: { type: 'string', max: 1024, sensitive: true } }),
+      output: sealShape,
+      readOnly: false,
+      audit: [],
+      run: ({ Share: share }) => changes.run(() => seal({ call: 'share', share })),
+    }),
+    operatorOperation({
+      name: 'AddSealSlot',
+      input: newSlotShape,
+      output: sealShape,
+      readOnly: false,
+      approval: { describe: (slot) => describe({ change: 'add', slot }) },
+      audit: ['Kind', 'OffDisk', 'Threshold', 'Custodians'],
+      run: (slot, call) => run({ change: 'add', slot }, call),
+    }),
+    operatorOperation({
+      name: 'RemoveSealSlot',
+      input: structure({ Id: { type: 'string', pattern: '[a-z0-9-]{1,32}' } }),
+      output: sealShape,
+      readOnly: false,
+      approval: { describe: ({ Id: id }) => describe({ change: 'remove', id }) },
+      audit: ['Id'],
+      run: ({ Id: id }, call) => run({ change: 'remove', id }, call),
+    }),
+    operatorOperation({
+      name: 'RotateSeal',
+      input: structure({}),
+      output: sealShape,
+      readOnly: false,
+      approval: { describe: () => describe({ change: 'rotate' }) },
+      audit: [],
+      async run(_, call) {
+        // The rotation cannot end without these rows, so a damaged one must stop it before it begins.
+        await hsmFamilies(rows);
+        return run({ change: 'rotate' }, call);
+      },
+    }),
+  ];
+}
+
+/** Throws ValidationException for a change that cannot be made. */
+async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): Promise<readonly string[]> {
+  if (asked.change === 'rotate')
+    return [
+      `Replace the root key of generation ${Generation} of the seal, and the domain, row and session keys.`,
+      'Serve no requests until that is complete, and end all STS sessions and import tokens.',
+      'Replace the connection keys of unencrypted volumes.',
+    ];
+  if (asked.change === 'remove') {
+    const slot = Slots.find(({ Id }) => Id === asked.id);
+    if (slot === undefined)
+      throw validationError(
+        `There is no slot ${asked.id}. The seal has: ${Slots.map(({ Id }) => Id).join(', ')}.`,
+      );
+    return [`Remove the slot ${slot.Id} from the seal, which lets ${slotInWords(slot)} open it.`];
+  }
+  const { slot } = asked;
+  await checkNewSlot(slot);
+  const isReplacing = Slots.some(({ Id }) => Id === slot.Kind);
+  if (!isReplacing && Slots.length >= MAX_SLOTS)
+    throw validationError(`A seal has at most ${MAX_SLOTS} slots.`);
+  return [
+    `Add a ${slot.Kind} slot to the seal, so that ${slotInWords(slot)} can open it, and with it every key of this server.`,
+    ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `Encrypt the share of ${Name} to ${Recipient}.`),
+    ...(slot.OffDisk ? ['Declare that a copy of this machine’s disks is not enough to open the slot.'] : []),
+    ...(isReplacing ? [`Remove the present slot ${slot.Kind}.`] : []),
+  ];
+}
+
+async function checkNewSlot({ Kind, OffDisk, Threshold, Custodians = [] }: NewSlot): Promise<void> {
+  if (OffDisk && (Kind === 'file' || Kind === 'quorum'))
+    throw validationError('Only a command or pkcs11 slot can be declared off the disk.');
+  if (Kind !== 'quorum') {
+    if (Threshold !== undefined || Custodians.length > 0)
+      throw validationError('Only a quorum has custodians.');
+    return;
+  }
+  if (Threshold === undefined || Threshold < 2 || Threshold > Custodians.length)
+    throw validationError('The threshold must be at least 2, and at most the number of custodians.');
+  for (const [i, { Name, Recipient }] of Custodians.entries()) {
+    if (!(await isAgeRecipient(Recipient)))
+      throw validationError(`The recipient of ${Name} is not a public key from age-keygen.`);
+    if (Custodians.slice(0, i).some((other) => other.Name === Name || other.Recipient === Recipient))
+      throw validationError(`The name or the recipient of ${Name} is listed twice.`);
+  }
+}

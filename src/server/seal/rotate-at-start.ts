@@ -1,0 +1,139 @@
+/** The start of a front that rotates the seal: docs/internals/decisions/seal-slots.md. */
+
+import { hostname } from 'node:os';
+import { ServiceError } from '../../base/errors.ts';
+import { assertDefined } from '../../base/ids.ts';
+import type { CallSeal, SealState } from '../../keys/seal/state.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
+import { StoreError } from '../platform/database/contract.ts';
+import { isAlive, listNodes } from '../platform/database/nodes.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import { openRows } from '../platform/database/rows.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
+import { encodeServerEvent } from '../platform/service/server-event.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { endGeneration } from './fence.ts';
+import type { SealRotationParts } from './rotation.ts';
+import { hsmFamilies, replaceKeys } from './rotation.ts';
+import { getRotationRecord, recordRotation } from './rotation-record.ts';
+
+interface WaitingStart extends StartContext {
+  readonly seal: CallSeal;
+  readonly postgres: PostgresStore | undefined;
+  /** From the first `pause` until it is disposed, the node reports that it waits, and why. */
+  waitingFor(reason: string): Disposable & { pause(): Promise<void> };
+}
+
+interface RotatingStart
+  extends WaitingStart,
+    Pick<SealRotationParts, 'domain' | 'store' | 'tables' | 'authenticator'> {
+  readonly sealFence: { generation?: number };
+  readonly audit: Pick<Audit, 'finish' | 'journal'>;
+  readonly freshRows: FreshRows;
+  /** Ends the leader's work for the journal. */
+  stopLeading(): Promise<void>;
+  /** Set if the restore of the data folder is not complete yet. */
+  readonly restore: object | undefined;
+  /** Deletes the rows that only the ending seal can decrypt, and that the next start writes again. */
+  dropSealedRows(rows: Rows): Promise<void>;
+}
+
+/** Journals which slot opened the seal, unless it was the file. */
+export async function recordOpening({ OpenedBy }: SealState, events: EventParts): Promise<void> {
+  if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
+  const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
+  await events.journal.append(encodeServerEvent(events, 'SealOpened', facts));
+}
+
+/** The key of the advisory lock: "LkSl". */
+const ROTATION_LOCK = 0x4c6b536c;
+const LOCK_HOLDER = `SELECT pid, application_name AS name FROM pg_locks JOIN pg_stat_activity USING (pid)
+  WHERE locktype = 'advisory' AND objid = $1 AND granted AND datname = current_database()`;
+
+/** `pid` is that of its connection in PostgreSQL. */
+type LockHolder = { readonly pid: number; readonly name: string };
+
+const describeWait = (holder: LockHolder | undefined): string =>
+  holder === undefined
+    ? 'another node rotates the seal'
+    : `another node rotates the seal: ${holder.name}. If its output shows no progress, kill that process. ` +
+      `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
+
+/** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
+export async function lockRotation({ seal, closing, postgres, waitingFor }: WaitingStart): Promise<void> {
+  if (postgres === undefined || !(await seal({ call: 'describe' })).Rotating) return;
+  const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
+  await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
+  const name = `lockholm process ${process.pid} on ${hostname()}`;
+  await transaction.query("SELECT set_config('application_name', $1, true)", [name]);
+  // A transaction sees only its first state of pg_stat_activity.
+  const findHolder = async () => (await postgres.database.query<LockHolder>(LOCK_HOLDER, [ROTATION_LOCK]))[0];
+  while (
+    (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length === 0
+  ) {
+    const holder = await findHolder();
+    using waiting = waitingFor(describeWait(holder));
+    do await waiting.pause();
+    while (holder !== undefined && (await findHolder())?.pid === holder.pid);
+  }
+}
+
+/**
+ * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed node leaves
+ * its row, so this waits for the next heartbeat or the end of the lease.
+ */
+async function requireNoNodes(
+  rows: Rows,
+  postgres: PostgresStore,
+  { waitingFor }: WaitingStart,
+): Promise<void> {
+  const since = await postgres.now();
+  using waiting = waitingFor('the rotation of the seal waits to see whether other nodes run');
+  for (let now = since; ; now = await postgres.now()) {
+    const alive = (await listNodes(rows)).map(({ value }) => value).filter((node) => isAlive(node, now));
+    if (alive.length === 0) return;
+    if (alive.some(({ seen }) => seen > since))
+      throw new StoreError(
+        'unavailable',
+        `this seal begins a rotation, but nodes with the earlier one are running, on ${[...new Set(alive.map(({ host }) => host))].join(', ')}: stop them first`,
+      );
+    await waiting.pause();
+  }
+}
+
+/** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
+export async function rotateSeal(
+  { Generation, Retired }: SealState,
+  front: RotatingStart,
+): Promise<readonly string[]> {
+  const { log, postgres, sealFence, audit, freshRows, domain, authenticator, restore } = front;
+  const open = () => openRows(domain.guardedStore, authenticator);
+  const { sealGeneration } = domain.inForce;
+  log.info('the seal is being rotated', { generation: Generation });
+  if (sealGeneration !== Generation) {
+    if (restore !== undefined)
+      throw new ServiceError(
+        'SealException',
+        `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
+      );
+    const rows = await open();
+    if (postgres !== undefined) await requireNoNodes(rows, postgres, front);
+    await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
+    await front.dropSealedRows(rows);
+  }
+  await front.stopLeading();
+  const finishAudit = async (): Promise<void> => {
+    if (postgres !== undefined) {
+      sealFence.generation = Generation;
+      await endGeneration(await open(), Generation - 1);
+    }
+    await audit.finish();
+    // The entries so far cannot be verified without the former row key.
+    await freshRows.log.save();
+  };
+  await replaceKeys(Generation, { ...front, finishAudit, journal: audit.journal });
+  // The seal may be a copy from the middle of a rotation that this data completed long ago.
+  return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
+}

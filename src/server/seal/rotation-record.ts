@@ -1,0 +1,54 @@
+/** The record that a rotation of the seal writes while the earlier keys are still in force: docs/internals/formats/seal-file.md. */
+import { assertDefined } from '../../base/ids.ts';
+import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
+import { settingTable } from '../platform/database/table.ts';
+
+/** For each generation that has ended, a MAC in base64 that servers of that generation can verify. */
+export type RotationProofs = Readonly<Record<number, string>>;
+
+export interface RotationRecord {
+  readonly proofs: RotationProofs;
+  /** The HSM families that existed when the last rotation began. Later ones derive their secret from the new key. */
+  readonly families: readonly string[];
+}
+
+const rotationTable = settingTable.as<RotationRecord>();
+const ROW_ID = 'seal-rotation';
+
+/** No table has this name, so the MAC cannot pass as that of a row. */
+const proofRow = (generation: number) => ({
+  table: 'seal-rotation-proof',
+  id: String(generation),
+  version: 1,
+  content: Buffer.alloc(0),
+});
+
+export const getRotationRecord = async (rows: Rows): Promise<RotationRecord | undefined> =>
+  (await rows.get(rotationTable, ROW_ID))?.value;
+
+/** Records the end of a generation, whose row key MUST still be in force. */
+export async function recordRotation(
+  rows: Rows,
+  authenticator: RowAuthenticator,
+  generation: number,
+  families: readonly string[],
+): Promise<void> {
+  const stored = await rows.get(rotationTable, ROW_ID);
+  const [mac] = await authenticator.authenticate([proofRow(generation)]);
+  const proofs = { ...stored?.value.proofs, [generation]: assertDefined(mac, 'MAC').toBase64() };
+  await rows.commit(rotationTable.upsert(ROW_ID, stored, { proofs, families }));
+}
+
+/** Whether a server with the current row key has rotated its seal. `proofs` is not authenticated. */
+export async function provesRotation(
+  proofs: RotationProofs | undefined,
+  generation: number,
+  authenticator: RowAuthenticator,
+): Promise<boolean> {
+  const proof: unknown = proofs?.[generation];
+  if (typeof proof !== 'string' || proof.length > 64) return false;
+  const [isValid] = await authenticator.verify([
+    { ...proofRow(generation), mac: Buffer.from(proof, 'base64') },
+  ]);
+  return isValid === true;
+}

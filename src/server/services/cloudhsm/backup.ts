@@ -1,0 +1,147 @@
+/**
+ * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
+ * file on each host of the cluster (docs/internals/formats/hsm-store.md, "Backup").
+ */
+
+import type { BackupState, ClusterMode, Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
+import type { AccountId, AccountRegion, Region } from '../../../base/ids.ts';
+import { accountRegionPrefix } from '../../../base/ids.ts';
+import type { Mode } from '../../../keys/hsm/protocol/values.ts';
+import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
+import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import type { ClusterRecord, Initialization } from './cluster.ts';
+import { isTenantMachine } from './machines/machine.ts';
+
+export interface BackupContent {
+  readonly size: number;
+  /** Hexadecimal. */
+  readonly sha256: string;
+  readonly keys: number;
+  /** When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup. */
+  readonly completed?: number;
+  /** Whether the server's seal opens the backup, because the HSM was unattended. */
+  readonly hostOpens: boolean;
+  /** The number of changes of each HSM in the backup, by HSM id. */
+  readonly changes: Readonly<Record<string, number>>;
+}
+
+/** The backup that CopyBackupToRegion copied, in the same account. */
+export interface BackupSource {
+  readonly region: Region;
+  readonly backupId: string;
+  /** When the copy was requested, in milliseconds since the epoch. */
+  readonly copied: number;
+  /** The size of its file in bytes, so that the copy is charged, and can be refused, before it is made. */
+  readonly size?: number;
+}
+
+export interface BackupPolicy {
+  /** With users and roles as unique ids. */
+  readonly document: string;
+  /** The other accounts that an Allow statement names, whatever its conditions. `*` stands for any. */
+  readonly accounts: readonly string[];
+}
+
+export interface BackupRecord extends AccountRegion {
+  readonly id: string;
+  readonly clusterId: string;
+  readonly state: BackupState;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** When the backup will be destroyed, or was. */
+  readonly deletion?: number;
+  /** Set before its first file is erased. It can then no longer be restored. */
+  readonly isErasing?: true;
+  readonly neverExpires: boolean;
+  readonly hsmType: string;
+  readonly mode: ClusterMode;
+  readonly start: Mode;
+  readonly family: string;
+  readonly initialization: Initialization;
+  /** As in its cluster. If absent, the server's own machine has the file. */
+  readonly elsewhere?: string;
+  /**
+   * The other machines that may have a file of it; `elsewhere` if absent. A machine is listed before it writes the
+   * file, and until it has erased it, which can be after the backup is DELETED.
+   */
+  readonly machines?: readonly string[];
+  /** The device that holds the cluster's keys. The backup has only their labels, and the PIN. */
+  readonly device?: string;
+  readonly tags: readonly Tag[];
+  /** Set when the backup is READY. */
+  readonly content?: BackupContent;
+  /** Set in a copy, which has `created` and `clusterId` of its source, but is not among that cluster's backups. */
+  readonly source?: BackupSource;
+  readonly policy?: BackupPolicy;
+  /** The other accounts that created a cluster from it. They stay after the policy or the backup is deleted. */
+  readonly restoredBy?: readonly AccountId[];
+}
+
+/** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
+export const hsmBackupTable = defineTable<BackupRecord>({
+  name: 'hsm-backup',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: {
+    of: ({ id, state, content, elsewhere, isErasing }) =>
+      content === undefined || state === 'DELETED' || isErasing || elsewhere !== undefined
+        ? []
+        : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
+  },
+  charges: { of: ({ value }) => ({ account: value.account, contentBytes: chargedBytesOf(value) }) },
+});
+export type StoredBackup = Stored<BackupRecord>;
+
+export const backupRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
+
+/** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
+export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsChange =>
+  hsmBackupTable.update(stored, value);
+
+/** Like `replaceBackup`, but changes only the given fields. */
+export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): RowsChange =>
+  replaceBackup(stored, { ...stored.value, ...change });
+
+/** Returns the ids of the machines other than the server's that may have a file of the backup. */
+export const remoteCopiesOf = ({ machines, elsewhere, state }: BackupRecord): readonly string[] =>
+  machines ?? (elsewhere === undefined || state === 'DELETED' ? [] : [elsewhere]);
+
+/** A host states the size of its file, and must not be able to overflow the ledger's sums. */
+const MAX_CHARGE = 2 ** 32;
+
+/** Returns the bytes that an account pays for a backup. Files on its own machines are free. */
+export function chargedBytesOf(backup: BackupRecord): number {
+  const { state, content, source, elsewhere } = backup;
+  const isOnOwnMachines = elsewhere !== undefined && remoteCopiesOf(backup).every(isTenantMachine);
+  if (state === 'DELETED' || isOnOwnMachines) return 0;
+  return Math.min(content?.size ?? source?.size ?? 0, MAX_CHARGE);
+}
+
+/** Returns the record of a backup in state CREATE_IN_PROGRESS. Throws if the cluster is not initialized. */
+export function newBackup(cluster: ClusterRecord, id: string, created: number): BackupRecord {
+  const { account, region, hsmType, mode, start, family, initialization, elsewhere, device } = cluster;
+  if (initialization === undefined) throw new TypeError(`cluster ${cluster.id} has nothing to back up`);
+  return {
+    account,
+    region,
+    id,
+    clusterId: cluster.id,
+    state: 'CREATE_IN_PROGRESS',
+    created,
+    neverExpires: false,
+    hsmType,
+    mode,
+    start,
+    family,
+    initialization,
+    ...(elsewhere !== undefined && { elsewhere, machines: [] }),
+    ...(device !== undefined && { device }),
+    tags: [],
+  };
+}

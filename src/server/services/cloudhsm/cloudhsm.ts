@@ -1,0 +1,48 @@
+/** The services that the operations of CloudHSM v2 use. */
+
+import type { Call } from '../../../base/aws/call.ts';
+import type * as model from '../../../base/aws/shapes/cloudhsmv2.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { Device } from '../../../keys/hsm-host/devices.ts';
+import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
+import type { Ledger } from '../../platform/api/ledger.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import type { Backups } from './backups.ts';
+import type { Clusters } from './clusters.ts';
+import type { ClusterEvents } from './events.ts';
+import type { RemoteImages } from './images/remote-images.ts';
+import type { ClusterTimers } from './timers.ts';
+
+export type CloudHsmCall = Call<RowsChange>;
+
+export interface HsmNetwork {
+  /** The first two octets of HSM addresses, such as `127.96`. */
+  readonly prefix: string;
+  readonly port: number;
+}
+
+export interface CloudHsm {
+  readonly rows: Rows;
+  readonly ledger: Pick<Ledger, 'storageLimit'>;
+  readonly clusters: Clusters;
+  readonly backups: Backups;
+  readonly host: HsmHosts;
+  readonly images: RemoteImages;
+  readonly events: ClusterEvents;
+  readonly timers: ClusterTimers;
+  readonly clock: Clock;
+  readonly network: HsmNetwork;
+  readonly authorizer: Authorizer;
+  serves(region: Region): boolean;
+  /** The devices of the server's own machine. */
+  devices(): readonly Device[];
+  /** The networks in which the machines of tenants may be. */
+  allowList(): readonly string[];
+  /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
+  reconcile(cluster: string): void;
+}
+
+export const operation = operationsOf<typeof model, CloudHsm>();

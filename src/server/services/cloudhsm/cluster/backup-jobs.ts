@@ -1,0 +1,227 @@
+/** The jobs of backups. Each reads its row again, and does nothing if the work was done or cancelled. */
+
+import { DAY_MS } from '../../../../base/clock.ts';
+import { assertDefined } from '../../../../base/ids.ts';
+import { MIB } from '../../../../base/lru-cache.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import {
+  type BackupRecord,
+  type BackupSource,
+  chargedBytesOf,
+  putBackup,
+  remoteCopiesOf,
+  type StoredBackup,
+} from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, locationOf, putCluster } from '../cluster.ts';
+import type { ClusterEvent, ClusterEventName } from '../events.ts';
+import { backupArn, clusterArn } from '../ids.ts';
+import type { BackupTimer, ClusterTimer } from '../timers.ts';
+import { changesOf } from './changes.ts';
+import { createBackupWithJob } from './new-backup.ts';
+import { eventOf } from './progress.ts';
+import { limitOf } from './run-request.ts';
+
+/**
+ * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent between
+ * machines. `leaving` is the HSM about to be erased, which may have changes that the others lack after a network
+ * partition. Rejects if no file was written, or none from an active `leaving`, so that the job is retried.
+ */
+export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
+  const stored = await parts.backups.get(timer, timer.backupId);
+  if (stored?.value.state !== 'CREATE_IN_PROGRESS') return;
+  if (stored.value.source !== undefined) return copyFiles(stored, stored.value.source, parts);
+  const cluster = (await parts.clusters.get(timer, stored.value.clusterId))?.value;
+  if (cluster === undefined || cluster.hsms.length === 0) return giveUp(stored, parts);
+  const sources = sourcesOf(cluster, leaving, parts);
+  const listed = remoteCopiesOf(stored.value);
+  const unlisted = [...sources.keys()]
+    .flatMap((machine) => machine ?? [])
+    .filter((id) => !listed.includes(id));
+  if (unlisted.length > 0) {
+    await parts.rows.commit(putBackup(stored, { machines: [...listed, ...unlisted] }));
+    return makeBackup(timer, parts, leaving);
+  }
+  const { backupId } = timer;
+  // Count the changes first, so that the backup includes them.
+  const changes = await changesOf(cluster.hsms, parts);
+  const hsmIds = [...sources.values()];
+  const results = await Promise.allSettled(
+    hsmIds.map((hsmId) => parts.host.call('backup', { hsmId, backupId })),
+  );
+  const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  const index = hsmIds.includes(leaving ?? '')
+    ? hsmIds.indexOf(leaving ?? '')
+    : results.findIndex(({ status }) => status === 'fulfilled');
+  const result = results.at(index);
+  if (result === undefined)
+    throw new HsmError('state', `no HSM of cluster ${cluster.id} is active, so none can be backed up`);
+  if (result.status === 'rejected') throw result.reason;
+  const content = {
+    size: result.value.size,
+    sha256: Buffer.from(result.value.sha256).toString('hex'),
+    keys: Math.max(...files.map(({ keys }) => keys)),
+    hostOpens: files.some(({ hostOpens }) => hostOpens),
+  };
+  const recorded = { ...content, changes, completed: parts.clock.now() };
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: recorded }), {
+    ...backupEvent(stored.value, 'CreateBackup'),
+    additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
+  });
+}
+
+/**
+ * Each machine copies its own file of the source. The row lists them all from its creation. Rejects if none did, so
+ * that the job is retried.
+ */
+async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
+  const isLost =
+    elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
+  if (original?.content === undefined || original.state === 'DELETED' || isLost)
+    return erase(stored, parts.clock.now(), parts);
+  const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];
+  const request = { backupId, sourceId: source.backupId };
+  const results = await Promise.allSettled(
+    machines.map((machine) => parts.host.callAt({ account, machine }, 'copyBackup', request)),
+  );
+  // The server's own file is required, because backups of the server include it.
+  const required = elsewhere === undefined ? results.slice(0, 1) : results;
+  if (!required.some(({ status }) => status === 'fulfilled'))
+    throw new HsmError('unavailable', `no machine could copy the file of ${source.backupId}`);
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: original.content }), {
+    ...backupEvent(stored.value, 'CreateBackup'),
+    additionalEventData: { backupId, sourceBackup: source.backupId, sourceRegion: source.region },
+  });
+}
+
+/** Returns the id of one active HSM for each machine that has any. */
+function sourcesOf(
+  cluster: ClusterRecord,
+  preferred: string | undefined,
+  { host }: CloudHsm,
+): ReadonlyMap<string | undefined, string> {
+  const sources = new Map<string | undefined, string>();
+  for (const hsm of cluster.hsms) {
+    const { machine } = locationOf(cluster, hsm);
+    if (host.state(hsm.id) === 'active' && (hsm.id === preferred || !sources.has(machine)))
+      sources.set(machine, hsm.id);
+  }
+  return sources;
+}
+
+/** Marks the backup as deleted, because no HSM is left to create it from. */
+async function giveUp(stored: StoredBackup, parts: CloudHsm): Promise<void> {
+  const deletion = parts.clock.now();
+  await parts.events.commit(
+    putBackup(stored, { state: 'DELETED', deletion }),
+    backupEvent(stored.value, 'DeleteBackup'),
+  );
+}
+
+/** Destroys a backup whose seven-day waiting period is over. `now` is a verified reading of the clock. */
+export async function destroyBackup(timer: BackupTimer, now: number, parts: CloudHsm): Promise<void> {
+  const stored = await parts.backups.get(timer, timer.backupId);
+  if (stored?.value.state !== 'PENDING_DELETION' || (stored.value.deletion ?? now + 1) > now) return;
+  await condemn(stored, now, parts);
+}
+
+/** Commits before it erases, so that a call which keeps the backup either comes first or is refused. */
+async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
+  const condemned = await parts.backups.get(stored.value, stored.value.id);
+  await erase(assertDefined(condemned, 'backup'), now, parts);
+}
+
+/** A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased that. */
+async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  if (elsewhere === undefined)
+    await parts.host.callAt({ account, machine: undefined }, 'removeBackup', { backupId });
+  const machines = await eraseRemoteCopies(stored.value, parts);
+  await parts.events.commit(
+    putBackup(stored, { state: 'DELETED', deletion: now, machines }),
+    backupEvent(stored.value, 'DeleteBackup'),
+  );
+}
+
+/** Erases the files of deleted backups on the machines that are connected again. */
+export async function eraseLeftBackups(parts: CloudHsm, account = ''): Promise<void> {
+  for await (const stored of parts.backups.everywhere(account)) {
+    if (stored.value.state !== 'DELETED') continue;
+    const machines = await eraseRemoteCopies(stored.value, parts);
+    if (machines.length < remoteCopiesOf(stored.value).length)
+      await parts.rows.commit(putBackup(stored, { machines }));
+  }
+}
+
+/** Returns the machines that did not erase their files. */
+async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Promise<readonly string[]> {
+  const left: string[] = [];
+  for (const machine of remoteCopiesOf(backup)) {
+    try {
+      await host.callAt({ account: backup.account, machine }, 'removeBackup', { backupId: backup.id });
+    } catch (error) {
+      if (!(error instanceof HsmError)) throw error;
+      left.push(machine);
+    }
+  }
+  return left;
+}
+
+/** Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active. */
+export async function backUpDaily(timer: ClusterTimer, due: number, parts: CloudHsm): Promise<void> {
+  const stored = await parts.clusters.get(timer, timer.clusterId);
+  if (stored?.value.state !== 'ACTIVE' || stored.value.nextBackup !== due) return;
+  const { value } = stored;
+  const now = parts.clock.now();
+  const next = Math.max(due, now) + DAY_MS;
+  const serving = value.hsms.some(({ id }) => parts.host.state(id) === 'active');
+  await parts.events.commit(
+    joinChanges(
+      putCluster(stored, { nextBackup: next }),
+      parts.timers.dailyBackup(timer, next),
+      parts.timers.expireBackups(timer, now),
+      serving && (await hasSpaceForBackup(value, now, parts)) ? createBackupWithJob(value, now, parts) : {},
+    ),
+    eventOf(value, 'UpdateCluster'),
+  );
+}
+
+/** At the account's storage limit, daily backups add about 1 MiB a day: a larger one is made less often. */
+async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: CloudHsm): Promise<boolean> {
+  if (!(await limitOf(cluster, parts))?.isReached) return true;
+  const backups = await parts.backups.ofCluster(cluster, cluster.id);
+  // A backup that awaits its deletion still has its file.
+  const last = backups.find(({ value }) => value.content !== undefined && value.state !== 'DELETED')?.value;
+  return last === undefined || now - last.created >= Math.floor(chargedBytesOf(last) / MIB) * DAY_MS;
+}
+
+/** A tenant's machine can be slow on purpose, so after this time the job gives up its slot, and a new one continues. */
+const EXPIRY_TURN_MS = 60_000;
+
+/** Deletes backups older than the cluster's retention. The newest one is always kept. */
+export async function expireBackups(timer: ClusterTimer, now: number, parts: CloudHsm): Promise<void> {
+  const cluster = await parts.clusters.get(timer, timer.clusterId);
+  if (cluster === undefined) return;
+  const oldest = now - cluster.value.retentionDays * DAY_MS;
+  const backups = await parts.backups.ofCluster(timer, timer.clusterId);
+  const ready = backups.filter(({ value }) => value.state === 'READY');
+  const expired = ready.slice(1).filter(({ value }) => !value.neverExpires && value.created < oldest);
+  const interrupted = backups.filter(({ value }) => value.isErasing && value.state !== 'DELETED');
+  const deadline = performance.now() + EXPIRY_TURN_MS;
+  for (const stored of [...interrupted, ...expired]) {
+    if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
+    await condemn(stored, now, parts);
+  }
+}
+
+const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent => ({
+  account: backup.account,
+  region: backup.region,
+  name,
+  resources: [...(backup.source ? [] : [clusterArn(backup, backup.clusterId)]), backupArn(backup, backup.id)],
+  additionalEventData: { backupId: backup.id },
+});

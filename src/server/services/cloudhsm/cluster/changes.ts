@@ -1,0 +1,22 @@
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
+import type { HsmRecord } from '../cluster.ts';
+
+/**
+ * Returns the number of changes by HSM id. For an HSM that is not active, it uses the host's last report. If `isStrict`,
+ * it rejects rather than return a number that may be too low.
+ */
+export async function changesOf(
+  hsms: readonly HsmRecord[],
+  { host }: { readonly host: HsmHosts },
+  isStrict = false,
+): Promise<Readonly<Record<string, number>>> {
+  const counted = hsms.map(async ({ id, state }) => {
+    const asked = host.state(id) === 'active' ? host.call('describe', { hsmId: id }) : undefined;
+    const status = (await (isStrict ? asked : asked?.catch(() => undefined))) ?? host.status(id);
+    if (isStrict && status === undefined && state === 'ACTIVE')
+      throw new HsmError('unavailable', `the host has not reported on ${id}`);
+    return [id, status?.changes ?? 0] as const;
+  });
+  return Object.fromEntries(await Promise.all(counted));
+}

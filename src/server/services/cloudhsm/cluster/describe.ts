@@ -1,0 +1,139 @@
+/** Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report. */
+import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
+import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
+import type { BackupRecord } from '../backup.ts';
+import { type ClusterRecord, type HsmRecord, membersOf } from '../cluster.ts';
+import { backupArn, networkId } from '../ids.ts';
+import { formatAddress } from '../rules/addresses.ts';
+import { MODE_TAG } from '../tags.ts';
+import { certificationOf, hasExpired } from './certificates.ts';
+import { hsmProblem } from './hsm-problem.ts';
+
+/** Returns the API's `Cluster`. Its VPC and security group ids are synthetic. */
+export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster {
+  const { account, region, id } = cluster;
+  const initialized = cluster.initialization !== undefined && cluster.state !== 'INITIALIZE_IN_PROGRESS';
+  return {
+    BackupPolicy: 'DEFAULT',
+    BackupRetentionPolicy: { Type: 'DAYS', Value: String(cluster.retentionDays) },
+    ClusterId: id,
+    CreateTimestamp: cluster.created,
+    Hsms: cluster.hsms.map((hsm) => describeHsm(cluster, hsm, host)),
+    HsmType: cluster.hsmType,
+    SecurityGroup: networkId('sg', id),
+    ...clusterState(cluster, host),
+    ...(cluster.sourceBackupId !== undefined && { SourceBackupId: cluster.sourceBackupId }),
+    SubnetMapping: cluster.subnets,
+    VpcId: networkId('vpc', `${account}/${region}`),
+    NetworkType: 'IPV4',
+    Certificates: certificatesOf(cluster, initialized, host),
+    TagList: tagsOf(cluster),
+    Mode: cluster.mode,
+  };
+}
+
+/** Returns the API's `Hsm`. An ACTIVE one that has a problem is shown as DEGRADED, with advice in StateMessage. */
+export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): Hsm {
+  return {
+    HsmId: hsm.id,
+    ClusterId: cluster.id,
+    AvailabilityZone: hsm.zone,
+    SubnetId: cluster.subnets[hsm.zone],
+    EniId: hsm.eniId,
+    EniIp: formatAddress(cluster, hsm, host),
+    HsmType: cluster.hsmType,
+    ...hsmState(cluster, hsm, host),
+  };
+}
+
+/** Returns the cluster's tags, with the mode tag set to the current mode, which an administrator may have changed. */
+export const tagsOf = ({ tags, start, device }: ClusterRecord) => [
+  ...tags.map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
+  // A cluster that was restored from a backup has a device without having been given the tag.
+  ...(device === undefined || tags.some(({ Key }) => Key === DEVICE_TAG)
+    ? []
+    : [{ Key: DEVICE_TAG, Value: device }]),
+];
+
+function hsmState(
+  cluster: ClusterRecord,
+  hsm: HsmRecord,
+  host: HsmHosts,
+): { State: HsmState; StateMessage?: string } {
+  if (hsm.state === 'DELETE_IN_PROGRESS') {
+    const waits = `Its deletion waits until it runs and is unlocked. If it is lost for good: lockholm hsm give-up ${hsm.id}`;
+    return { State: hsm.state, ...(host.state(hsm.id) !== 'active' && { StateMessage: waits }) };
+  }
+  const problem = hsmProblem(cluster, hsm, host);
+  const State = hsm.state === 'ACTIVE' && problem !== undefined ? 'DEGRADED' : hsm.state;
+  return { State, ...(problem !== undefined && { StateMessage: problem }) };
+}
+
+/** Whether the HSM can be used through its host now, such as for a backup. */
+export const isUsable = (hsm: HsmRecord, host: HsmHosts): boolean =>
+  hsm.state === 'ACTIVE' && host.state(hsm.id) === 'active';
+
+/** Whether clients can use the HSM now. They also need valid certificates. */
+export const isServing = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): boolean =>
+  isUsable(hsm, host) && !hasExpired(cluster);
+
+/** Whether the HSM waits for a secret that only its tenant has. */
+export const awaitsUnlockCode = ({ start }: ClusterRecord, { id }: HsmRecord, host: HsmHosts): boolean =>
+  start === 'attended' && host.state(id) === 'locked';
+
+export const hasUsableHsm = ({ hsms }: ClusterRecord, host: HsmHosts): boolean =>
+  hsms.some((hsm) => isUsable(hsm, host));
+
+/** Returns the stored state, or DEGRADED if an active cluster has HSMs but none serves clients. */
+export function clusterState(
+  cluster: ClusterRecord,
+  host: HsmHosts,
+): { readonly State: NonNullable<Cluster['State']>; readonly StateMessage?: string } {
+  const members = membersOf(cluster);
+  if (
+    cluster.state !== 'ACTIVE' ||
+    members.length === 0 ||
+    members.some((hsm) => isServing(cluster, hsm, host))
+  )
+    return { State: cluster.state };
+  const problem = members.map((hsm) => hsmProblem(cluster, hsm, host)).find((each) => each !== undefined);
+  // A cluster is not degraded while its first HSM is being created.
+  if (members.every(({ state }) => state === 'CREATE_IN_PROGRESS')) return { State: cluster.state };
+  return { State: 'DEGRADED', StateMessage: `No HSM is active. ${problem ?? ''}`.trim() };
+}
+
+/** The two hardware certificates of AWS are left out, because there is no hardware to certify. */
+function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HsmHosts): Certificates {
+  const issued = cluster.hsms.map(({ id }) => host.status(id)?.certificate ?? '').find((pem) => pem !== '');
+  return {
+    ...(!initialized && cluster.csr !== undefined && { ClusterCsr: cluster.csr }),
+    ...(initialized &&
+      cluster.initialization && { ClusterCertificate: certificationOf(cluster.initialization).certificate }),
+    ...(issued !== undefined && { HsmCertificate: issued }),
+  };
+}
+
+/** A backup as the API returns it. */
+export function describeBackup(backup: BackupRecord): Backup {
+  const { source } = backup;
+  return {
+    BackupId: backup.id,
+    BackupArn: backupArn(backup, backup.id),
+    BackupState: backup.state,
+    ...(source === undefined
+      ? { ClusterId: backup.clusterId }
+      : {
+          CopyTimestamp: source.copied,
+          SourceRegion: source.region,
+          SourceBackup: source.backupId,
+          SourceCluster: backup.clusterId,
+        }),
+    CreateTimestamp: backup.created,
+    ...(backup.deletion !== undefined && { DeleteTimestamp: backup.deletion }),
+    NeverExpires: backup.neverExpires,
+    TagList: backup.tags,
+    HsmType: backup.hsmType,
+    Mode: backup.mode,
+  };
+}

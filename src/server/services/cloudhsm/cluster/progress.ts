@@ -1,0 +1,161 @@
+/** Updates to a cluster's row that follow from the status of its HSMs. */
+
+import { modes } from '../../../../keys/hsm/protocol/values.ts';
+import type { HsmStatus } from '../../../../keys/hsm-host/messages.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import {
+  type ClusterRecord,
+  changeHsm,
+  type HsmRecord,
+  machinesOf,
+  membersOf,
+  putCluster,
+  putHsm,
+  type StoredCluster,
+  withMachine,
+} from '../cluster.ts';
+import type { ClusterEvent, ClusterEventName } from '../events.ts';
+import { clusterArn } from '../ids.ts';
+import { followRenewal } from './certificates.ts';
+import { activatedKeys, isSuccession, reportedKeys } from './cluster-keys.ts';
+import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
+import { tamperingOf } from './tampering.ts';
+
+export interface Progress {
+  readonly change: RowsChange;
+  readonly event: ClusterEvent;
+}
+
+/**
+ * Returns the next update with its journal event, or undefined if the row is up to date. If `isRationed`, it returns only
+ * updates without which the row would look safer than the cluster is. An HSM cannot repeat those, because the updates
+ * that undo them wait.
+ */
+export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = false): Progress | undefined {
+  const { value: cluster } = stored;
+  for (const { id, names } of machinesOf(cluster)) {
+    const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
+    if (name === undefined || name === names.at(-1)) continue;
+    const change = putCluster(stored, { machines: withMachine(cluster, id, name) });
+    return { change, event: eventOf(cluster, 'UpdateCluster') };
+  }
+  for (const hsm of membersOf(stored.value)) {
+    const status = parts.host.status(hsm.id);
+    if (status === undefined || !status.running) continue;
+    const step =
+      tamperingStep(stored, hsm, parts, isRationed) ??
+      exposureStep(stored, hsm, status, parts) ??
+      (isRationed ? undefined : stepOf(stored, hsm, status, parts));
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+/** Committing the event with the row puts it into the tenant's log exactly once. */
+function tamperingStep(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  { host }: CloudHsm,
+  isRationed: boolean,
+): Progress | undefined {
+  const tampering = tamperingOf(hsm, host);
+  if (tampering === (hsm.tampering ?? null) || (tampering === null && isRationed)) return undefined;
+  const event = eventOf(stored.value, tampering === null ? 'UpdateCluster' : 'HsmTampered', hsm.id);
+  const additionalEventData = {
+    ...event.additionalEventData,
+    tampering,
+    state: host.state(hsm.id) ?? 'unknown',
+  };
+  return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
+}
+
+/** Records that an HSM was unlocked, or that the seal opens it. */
+function exposureStep(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  status: HsmStatus,
+  { host }: CloudHsm,
+): Progress | undefined {
+  if (host.state(hsm.id) !== 'active') return undefined;
+  const event = eventOf(stored.value, 'UpdateCluster', hsm.id);
+  if (modes[status.mode] === 'unattended' && stored.value.start !== 'unattended')
+    return { change: putCluster(stored, { start: 'unattended' }), event };
+  if ((hsm.lockedSince ?? null) === null) return undefined;
+  return { change: putHsm(stored, hsm.id, { lockedSince: null }), event };
+}
+
+function stepOf(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  status: HsmStatus,
+  parts: CloudHsm,
+): Progress | undefined {
+  const cluster = stored.value;
+  const state = parts.host.state(hsm.id);
+  const change = (name: ClusterEventName, to: Partial<ClusterRecord>, ...more: readonly RowsChange[]) => ({
+    change: joinChanges(putCluster(stored, to), ...more),
+    event: eventOf(cluster, name, hsm.id),
+  });
+
+  if (cluster.state === 'UNINITIALIZED' && status.csr !== '' && status.csr !== cluster.csr)
+    return change('UpdateCluster', { csr: status.csr });
+  if (cluster.state === 'INITIALIZED' && status.activated) {
+    const now = parts.clock.now();
+    const keys = activatedKeys(cluster, status);
+    const first = createBackupWithJob({ ...cluster, ...keys }, now, parts);
+    const daily = scheduleFirstBackup(cluster, now, parts);
+    const to = { ...keys, state: 'ACTIVE', nextBackup: daily.due } as const;
+    return change('ActivateCluster', to, first, daily.change);
+  }
+  const clusterKeys = state === 'active' ? reportedKeys(cluster, status) : [];
+  const active = membersOf(cluster).flatMap(({ id }) =>
+    parts.host.state(id) === 'active' ? (parts.host.status(id) ?? []) : [],
+  );
+  if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys, active)) {
+    // Clients would refuse an HSM that is restored with the former key.
+    const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
+    return change('UpdateCluster', { clusterKeys }, backup);
+  }
+  const initialization = hsm.state === 'ACTIVE' ? followRenewal(cluster, active) : undefined;
+  if (initialization !== undefined) {
+    // An HSM that is restored from an earlier backup would need the renewal again.
+    const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
+    return change('UpdateCluster', { initialization }, backup);
+  }
+  const areAllAttended = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
+  if (areAllAttended && cluster.start !== 'attended') return change('UpdateCluster', { start: 'attended' });
+  if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
+    const lockedSince = parts.clock.now();
+    return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
+  }
+  if (hsm.state !== 'CREATE_IN_PROGRESS' || !isMade(hsm, state)) return undefined;
+  const hsms = changeHsm(cluster.hsms, hsm.id, { state: 'ACTIVE' });
+  const now = parts.clock.now();
+  if (hsm.beginning === 'first') return change('CreateHsm', { hsms });
+  // The daily backups of a restored cluster begin with its first own backup.
+  const daily = cluster.nextBackup === undefined ? scheduleFirstBackup(cluster, now, parts) : undefined;
+  return change(
+    'CreateHsm',
+    {
+      hsms,
+      ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
+      ...(daily !== undefined && { nextBackup: daily.due }),
+    },
+    createBackupWithJob(cluster, now, parts),
+    daily?.change ?? {},
+  );
+}
+
+const isMade = (hsm: HsmRecord, state: string | undefined): boolean =>
+  state === 'active' || (hsm.beginning === 'first' && (state === 'uninitialized' || state === 'initialized'));
+
+/** Builds a journal event about the cluster and, if `hsmId` is given, one of its HSMs. */
+export const eventOf = (cluster: ClusterRecord, name: ClusterEventName, hsmId?: string): ClusterEvent => ({
+  account: cluster.account,
+  region: cluster.region,
+  name,
+  resources: [clusterArn(cluster, cluster.id)],
+  additionalEventData: { clusterId: cluster.id, ...(hsmId !== undefined && { hsmId }) },
+});

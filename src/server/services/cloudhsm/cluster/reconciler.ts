@@ -1,0 +1,267 @@
+/**
+ * Keeps HSMs and database in sync. Every node follows the status of the HSMs in the rows. The leader also asks the hosts
+ * to run them, and updates the rows from their status.
+ */
+
+import type { Log } from '../../../../base/log.ts';
+import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
+import { isConflict } from '../../../platform/database/conflict.ts';
+import type { Term } from '../../../platform/database/leader.ts';
+import { remoteCopiesOf } from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { clusterTable, type HsmRecord, locationOf, type StoredCluster } from '../cluster.ts';
+import { isTenantMachine } from '../machines/machine.ts';
+import { machineProblem } from '../rules/machine.ts';
+import { AuditHeads } from './audit-heads.ts';
+import { eraseLeftBackups } from './backup-jobs.ts';
+import { awaitsUnlockCode, hasUsableHsm } from './describe.ts';
+import { recordExports } from './exports.ts';
+import { eraseLostHsm } from './jobs.ts';
+import { progressOf } from './progress.ts';
+import { limitOf, removedMembers, runRequest } from './run-request.ts';
+import { tamperingOf } from './tampering.ts';
+
+export type ClusterLog = Pick<Log, 'warn' | 'error'>;
+
+const RETRY_MS = 1000;
+/** A tenant's machine can change its reports without end. This bounds the commits and the log entries that follow. */
+const RATION = { burst: 200, perSecond: 1 / 60 };
+/** These begin the names of tasks about many clusters, and an account may follow. The others are named by the id of their cluster's row. */
+const ALL_CLUSTERS = 'all clusters';
+const LEFT_BACKUPS = 'left backups';
+/** The id of a cluster's row follows. It is a task of its own, because a tenant's machine can make it last for hours. */
+const EXPORTS = 'exports of ';
+
+/**
+ * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its own. A failed
+ * pass is retried after a second.
+ */
+export class Reconciler {
+  readonly #parts: CloudHsm;
+  readonly #log: ClusterLog;
+  /** The tasks that must run, or run again. */
+  readonly #wanted = new Set<string>();
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #retries = new Map<string, NodeJS.Timeout>();
+  /** The last `run` request for each HSM, since the term began or a host was connected. */
+  #requested = new Map<string, string>();
+  /** Row id of the cluster by HSM. */
+  readonly #clusterOf = new Map<string, string>();
+  /** The number of recorded exports and unwrapped keys, keyed by cluster. */
+  readonly #exports = new Map<string, number>();
+  /** Row ids of clusters without an active HSM, unless only their tenant can change that. */
+  readonly #degraded = new Set<string>();
+  /** The ids of HSMs that reported tampering, by the row id of their cluster. */
+  readonly #tampered = new Map<string, readonly string[]>();
+  readonly #auditHeads = new AuditHeads();
+  /** Keyed by account for commits, and by event and task for log entries. */
+  readonly #rations = new Map<string, TokenBucket>();
+  #term: Term | undefined;
+  #stopped = false;
+
+  constructor(parts: CloudHsm, log: ClusterLog) {
+    this.#parts = parts;
+    this.#log = log;
+    parts.host.subscribe({
+      // A tenant's machine can reconnect at will, which must not cause work for other accounts.
+      attached: (account) => this.#beginAgain(account),
+      lost: (account) => this.reconcileAll(account),
+      status: ({ hsmId }) => {
+        const cluster = this.#clusterOf.get(hsmId);
+        if (cluster !== undefined) this.reconcile(cluster);
+      },
+    });
+  }
+
+  get degraded(): readonly string[] {
+    return [...this.#degraded];
+  }
+
+  get tampered(): readonly string[] {
+    return [...this.#tampered.values()].flat();
+  }
+
+  /** Changes hosts and rows during a term. Returns the function that ends that. */
+  lead(term: Term): () => void {
+    this.#term = term;
+    this.#parts.host.lead(term);
+    this.#beginAgain();
+    // Passes that are under way are not awaited: a host may be slow, and their commits and requests are fenced.
+    return () => {
+      this.#term = undefined;
+      this.#parts.host.lead(undefined);
+    };
+  }
+
+  /** Reconciles every cluster, or those of one account, in the background, for example after a start. */
+  reconcileAll(account = ''): void {
+    this.#schedule(ALL_CLUSTERS + account);
+  }
+
+  /** Reconciles one cluster in the background. `cluster` is the row's id. Never throws. */
+  reconcile(cluster: string): void {
+    this.#schedule(cluster);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    for (const retry of this.#retries.values()) clearTimeout(retry);
+    // A tenant's machine could keep a pass waiting.
+    for (const host of this.#parts.host.remote) if (host.options.added) host.close();
+    await Promise.all(this.#running.values());
+  }
+
+  #beginAgain(account = ''): void {
+    this.#requested = new Map(
+      this.#requested.entries().filter(([hsm]) => !this.#clusterOf.get(hsm)?.startsWith(account)),
+    );
+    this.reconcileAll(account);
+    if (this.#parts.host.remote.length > 0) this.#schedule(LEFT_BACKUPS + account);
+  }
+
+  #schedule(task: string): void {
+    if (this.#stopped) return;
+    this.#wanted.add(task);
+    if (!this.#running.has(task)) this.#running.set(task, this.#run(task));
+  }
+
+  async #run(task: string): Promise<void> {
+    clearTimeout(this.#retries.get(task));
+    this.#retries.delete(task);
+    // The caller must store this promise before a pass can schedule the task again.
+    await undefined;
+    try {
+      while (!this.#stopped && this.#wanted.delete(task)) await this.#perform(task);
+    } catch (error) {
+      if (!isTemporary(error)) this.#logRationed('warn', 'cluster-not-followed', task, { error });
+      this.#retries.set(task, setTimeout(() => this.#schedule(task), RETRY_MS).unref());
+    }
+    this.#running.delete(task);
+  }
+
+  async #perform(task: string): Promise<void> {
+    if (task === LEFT_BACKUPS) return this.#term?.run(() => this.#findLeftBackups());
+    if (task.startsWith(LEFT_BACKUPS))
+      return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
+    if (task.startsWith(EXPORTS))
+      return this.#term?.run(() => this.#recordNewExports(task.slice(EXPORTS.length)));
+    if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
+    for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
+      if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
+  }
+
+  /** Each account gets a task of its own, so that a tenant's slow machine does not delay the erasure for others. */
+  async #findLeftBackups(): Promise<void> {
+    for await (const { value } of this.#parts.backups.everywhere())
+      if (value.state === 'DELETED' && remoteCopiesOf(value).length > 0)
+        this.#schedule(LEFT_BACKUPS + value.account);
+  }
+
+  async #pass(id: string): Promise<void> {
+    const stored = await this.#parts.rows.get(clusterTable, id);
+    if (stored === undefined) return;
+    this.#observe(stored);
+    await this.#term?.run(async () => {
+      try {
+        await this.#act(stored);
+      } finally {
+        // One failing machine must not keep the HSMs on others from being read and charged.
+        this.#schedule(EXPORTS + id);
+        await this.#auditHeads.record(stored, this.#parts);
+      }
+    });
+  }
+
+  #observe(stored: StoredCluster): void {
+    const { id, value: cluster } = stored;
+    const { host } = this.#parts;
+    for (const hsm of cluster.hsms) {
+      this.#clusterOf.set(hsm.id, id);
+      host.follow(hsm.id, locationOf(cluster, hsm));
+    }
+    const isOnOwnMachine = (hsm: HsmRecord) => isTenantMachine(locationOf(cluster, hsm).machine);
+    const needsTenant =
+      cluster.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) || cluster.hsms.every(isOnOwnMachine);
+    if (cluster.state === 'ACTIVE' && !hasUsableHsm(cluster, host) && !needsTenant) this.#degraded.add(id);
+    else this.#degraded.delete(id);
+    this.#noteTampering(stored);
+    this.#parts.images.refresh(cluster);
+  }
+
+  async #act(stored: StoredCluster): Promise<void> {
+    const { value: cluster } = stored;
+    const limit = await limitOf(cluster, this.#parts);
+    const removed = await removedMembers(stored, this.#parts);
+    // Include HSMs that are being deleted, because their last backup may still be made.
+    const reachable = cluster.hsms.filter(
+      (hsm) => machineProblem(cluster, hsm, this.#parts.host) === undefined,
+    );
+    await Promise.all(
+      reachable.map((hsm) => this.#requestRun(runRequest(cluster, hsm, { removed, limit }, this.#parts))),
+    );
+    const isUpdated = await this.#updateRow(stored);
+    // The new row may require another step.
+    if (isUpdated || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
+  }
+
+  /** Returns whether it has committed an update. One that has to wait follows a later report: hosts send one every ten seconds. */
+  async #updateRow(stored: StoredCluster): Promise<boolean> {
+    const { value: cluster } = stored;
+    const hasTenantMachine = cluster.hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine));
+    const ration = hasTenantMachine ? this.#rationOf(cluster.account) : undefined;
+    const isRationed = ration !== undefined && ration.waitMs(performance.now()) > 0;
+    const progress = progressOf(stored, this.#parts, isRationed);
+    if (progress === undefined) return false;
+    await this.#parts.events.commit(progress.change, progress.event);
+    ration?.spend(1, performance.now());
+    return true;
+  }
+
+  #logRationed(level: keyof ClusterLog, event: string, task: string, facts: object): void {
+    if (this.#rationOf(`${event} ${task}`).take(performance.now()))
+      this.#log[level](event, { cluster: task, ...facts });
+  }
+
+  #rationOf(key: string): TokenBucket {
+    return this.#rations.getOrInsertComputed(key, () => new TokenBucket(RATION));
+  }
+
+  /** This does not depend on a commit, so that a full disk cannot hide tampering. */
+  #noteTampering({ id, value }: StoredCluster): void {
+    const { host } = this.#parts;
+    const found = value.hsms.filter((hsm) => tamperingOf(hsm, host) !== null);
+    for (const hsm of found)
+      if (!this.#tampered.get(id)?.includes(hsm.id))
+        this.#logRationed('error', 'hsm-tampered', id, { hsm: hsm.id, tampering: tamperingOf(hsm, host) });
+    if (found.length === 0) this.#tampered.delete(id);
+    else
+      this.#tampered.set(
+        id,
+        found.map((hsm) => hsm.id),
+      );
+  }
+
+  async #requestRun(request: RunRequest): Promise<void> {
+    const requested = this.#requested;
+    const requestText = JSON.stringify(request);
+    if (requested.get(request.hsmId) === requestText) return;
+    requested.delete(request.hsmId);
+    await this.#parts.host.call('run', request);
+    requested.set(request.hsmId, requestText);
+  }
+
+  /** Records exports as soon as their number changes, because the HSM may be lost later. */
+  async #recordNewExports(rowId: string): Promise<void> {
+    const cluster = (await this.#parts.rows.get(clusterTable, rowId))?.value;
+    if (cluster === undefined) return;
+    const reported = Math.max(0, ...cluster.hsms.map(({ id }) => this.#parts.host.status(id)?.exports ?? 0));
+    if (reported === (this.#exports.get(cluster.id) ?? 0)) return;
+    if (await recordExports(cluster, this.#parts)) this.#exports.set(cluster.id, reported);
+  }
+}
+
+/** Errors that a retry solves: the host is not connected yet, or another commit changed the row first. */
+const isTemporary = (error: unknown): boolean =>
+  (error instanceof HsmError && error.code === 'unavailable') || isConflict(error);

@@ -1,0 +1,62 @@
+/**
+ * Asks HSMs for their state and exports before a custody report.
+ *
+ * The operator's report covers all accounts, and the questions of tenants share a few slots. So a report waits only
+ * briefly for a tenant's machine, and then notes that exports may be missing. The reading continues in the background.
+ * Later reports do not wait for that cluster at all, until one of its readings has ended in time.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, locationOf } from '../cluster.ts';
+import { isTenantMachine } from '../machines/machine.ts';
+import { recordExportsForReport } from './exports.ts';
+
+const PATIENCE_MS = 3000;
+
+export class ReportReadings {
+  readonly #parts: CloudHsm;
+  readonly #patienceMs: number;
+  /** The ids of the clusters whose last reading was late, and whether one is under way. */
+  readonly #slow = new Map<string, 'reading' | 'idle'>();
+
+  constructor(parts: CloudHsm, patienceMs = PATIENCE_MS) {
+    this.#parts = parts;
+    this.#patienceMs = patienceMs;
+  }
+
+  /** Returns whether all exports of the cluster up to now are recorded. */
+  async read(cluster: ClusterRecord): Promise<boolean> {
+    const { id, hsms } = cluster;
+    if (!hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine))) return this.#read(cluster);
+    const slow = this.#slow.get(id);
+    if (slow === undefined) return this.#readBriefly(cluster);
+    if (slow === 'idle') {
+      this.#slow.set(id, 'reading');
+      this.#readBriefly(cluster).catch(() => undefined);
+    }
+    return false;
+  }
+
+  async #readBriefly(cluster: ClusterRecord): Promise<boolean> {
+    let isLate = false;
+    const reading = this.#read(cluster).finally(() => {
+      if (isLate) this.#slow.set(cluster.id, 'idle');
+      else this.#slow.delete(cluster.id);
+    });
+    const isComplete = await Promise.race([reading, delay(this.#patienceMs, undefined, { ref: false })]);
+    if (isComplete !== undefined) return isComplete;
+    isLate = true;
+    this.#slow.set(cluster.id, 'reading');
+    return false;
+  }
+
+  async #read(cluster: ClusterRecord): Promise<boolean> {
+    const refresh = (hsmId: string) =>
+      this.#parts.host.call('describe', { hsmId }).catch((error: unknown) => {
+        if (!(error instanceof HsmError)) throw error;
+      });
+    await Promise.all(cluster.hsms.map(({ id }) => refresh(id)));
+    return recordExportsForReport(cluster, this.#parts);
+  }
+}

@@ -1,0 +1,77 @@
+/** Reads clusters from the database, and counts them for the limits of an account. */
+
+import type { AccountRegion } from '../../../base/ids.ts';
+import { accountRegionPrefix } from '../../../base/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import { clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
+import { resourceNotFound } from './errors.ts';
+
+/**
+ * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
+ * Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
+ */
+export const hsmLimitTable = defineTable<Record<string, never>>({
+  name: 'hsm-limit',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** Looks up cluster rows. It never writes: callers commit the changes. */
+export class Clusters {
+  readonly #rows: Rows;
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  get(accountRegion: AccountRegion, id: string): Promise<StoredCluster | undefined> {
+    return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
+  }
+
+  /** Includes deleted clusters. In byte order of the ids. */
+  all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
+    return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
+  }
+
+  /** The clusters in every Region, of one account or of all. */
+  everywhere(account = ''): AsyncIterable<StoredCluster> {
+    return scanAll(this.#rows, clusterTable, account);
+  }
+
+  /**
+   * Counts clusters and HSMs. A commit that adds one MUST include `change`, which conflicts with concurrent
+   * additions.
+   */
+  async counted({ account, region }: AccountRegion): Promise<Counted> {
+    const id = `${account}/${region}`;
+    // Read this row before the clusters, so that a commit between the two reads causes a conflict.
+    const limit = await this.#rows.get(hsmLimitTable, id);
+    const present = (await this.all({ account, region })).filter(({ value }) => value.state !== 'DELETED');
+    return {
+      clusters: present.length,
+      hsms: present.reduce((sum, { value }) => sum + value.hsms.length, 0),
+      change: hsmLimitTable.upsert(id, limit, {}),
+    };
+  }
+}
+
+export interface Counted {
+  readonly clusters: number;
+  readonly hsms: number;
+  readonly change: RowsChange;
+}
+
+/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+export function requireCluster(found: StoredCluster | undefined, id: string): StoredCluster {
+  if (found === undefined || found.value.state === 'DELETED')
+    throw resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);
+  return found;
+}

@@ -1,0 +1,131 @@
+/** Clusters for other parts of the server: custom key stores, commands, the custody report. */
+
+import type { Cluster } from '../../../base/aws/shapes/cloudhsmv2.ts';
+import type { AccountRegion } from '../../../base/ids.ts';
+import type { HsmAddress } from '../../../keys/hsm/client/connection.ts';
+import {
+  type Certification,
+  certificateFingerprint,
+  identityFingerprint,
+  parseCertificate,
+} from '../../../keys/hsm/protocol/chain.ts';
+import type { HsmState, Mode } from '../../../keys/hsm/protocol/values.ts';
+import type { CloudHsm } from './cloudhsm.ts';
+import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
+import { clusterState, isServing } from './cluster/describe.ts';
+import type { ClusterRecord, HsmRecord } from './cluster.ts';
+import { isAllowedAddress, isTenantMachine, notAllowed } from './machines/machine.ts';
+import { addressOf } from './rules/addresses.ts';
+
+export interface HsmEntry {
+  readonly id: string;
+  readonly zone: string;
+  /** The TCP address. TLS terminates inside the HSM (keys/hsm/client/connection.ts). */
+  readonly address: HsmAddress;
+  /** Why the server must not connect to that address, if so. */
+  readonly refusal?: string;
+  /** Undefined while the state is not known. */
+  readonly state: HsmState | undefined;
+  /** Whether the HSM is ACTIVE and can be used now. */
+  readonly serves: boolean;
+  /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
+  readonly identity: string;
+  /** The fingerprint of the cluster key that its certificate must be under; undefined while that is not known. */
+  readonly clusterKey?: string | undefined;
+  /** The certificates that it must have now; undefined before the cluster is initialized. */
+  readonly certification?: Certification | undefined;
+  readonly isExpired: boolean;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+}
+
+export interface ClusterEntry extends AccountRegion {
+  readonly id: string;
+  readonly state: NonNullable<Cluster['State']>;
+  readonly start: Mode;
+  /** PEM of the customer's present CA; undefined before the cluster is initialized. */
+  readonly trustAnchor: string | undefined;
+  /** The first certificate in PEM, its SHA-256, and that of its key. All clusters of a family share them. */
+  readonly clusterCertificate: string | undefined;
+  readonly clusterCertificateFingerprint: string | undefined;
+  readonly firstKey: string | undefined;
+  /** The first cluster of the family. */
+  readonly family: string;
+  readonly hsms: readonly HsmEntry[];
+  /** The ids of deleted HSMs that are not erased yet, because their machine cannot be reached. */
+  readonly lost: readonly string[];
+}
+
+/** A read-only view of the clusters that are not deleted, combining their rows with the live status of their HSMs. */
+export class ClusterDirectory {
+  readonly #parts: CloudHsm;
+  constructor(parts: CloudHsm) {
+    this.#parts = parts;
+  }
+
+  /** Undefined if there is none in this account and Region, or if it was deleted. */
+  async find(accountRegion: AccountRegion, id: string): Promise<ClusterEntry | undefined> {
+    const found = await this.#parts.clusters.get(accountRegion, id);
+    return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
+  }
+
+  /** See `RemoteImages.awaitImage`. */
+  async awaitBackup(accountRegion: AccountRegion, id: string): Promise<void> {
+    const found = await this.#parts.clusters.get(accountRegion, id);
+    if (found !== undefined) await this.#parts.images.awaitImage(found.value);
+  }
+
+  async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {
+    const found = (await this.#parts.clusters.all(accountRegion)).map(({ value }) => value);
+    return found.filter(({ state }) => state !== 'DELETED').map((cluster) => this.#entry(cluster));
+  }
+
+  /** For custody reports and commands, which know only the ids of clusters. */
+  async everywhere(): Promise<readonly ClusterEntry[]> {
+    const found = await Array.fromAsync(this.#parts.clusters.everywhere());
+    return found.filter(({ value }) => value.state !== 'DELETED').map(({ value }) => this.#entry(value));
+  }
+
+  #entry(cluster: ClusterRecord): ClusterEntry {
+    const { account, region, id, start, family, hsms } = cluster;
+    const initialized = cluster.state !== 'INITIALIZE_IN_PROGRESS' ? cluster.initialization : undefined;
+    const certificate = initialized?.clusterCertificate;
+    return {
+      account,
+      region,
+      id,
+      state: clusterState(cluster, this.#parts.host).State,
+      start,
+      trustAnchor: initialized && certificationOf(initialized).trustAnchor,
+      clusterCertificate: certificate,
+      clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
+      get firstKey() {
+        return initialized && firstKeyOf(initialized);
+      },
+      family,
+      hsms: hsms.map((hsm) => this.#hsm(cluster, hsm)),
+      lost: cluster.lost?.map((hsm) => hsm.id) ?? [],
+    };
+  }
+
+  #hsm(cluster: ClusterRecord, hsm: HsmRecord): HsmEntry {
+    const { host } = this.#parts;
+    const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
+    const address = addressOf(cluster, hsm, this.#parts);
+    const isForbidden =
+      isTenantMachine(hsm.machine) && !isAllowedAddress(address.host, this.#parts.allowList());
+    return {
+      id: hsm.id,
+      zone: hsm.zone,
+      address,
+      ...(isForbidden && { refusal: notAllowed(address.host) }),
+      state: host.state(hsm.id),
+      serves: isServing(cluster, hsm, host),
+      certification: cluster.initialization && certificationOf(cluster.initialization),
+      isExpired: hasExpired(cluster),
+      identity: identity.length === 0 ? '' : identityFingerprint(identity),
+      clusterKey: cluster.clusterKeys?.[0] ?? cluster.initialization?.activationKey,
+      created: hsm.created,
+    };
+  }
+}

@@ -1,0 +1,37 @@
+/** Changes of clusters that Lockholm makes without a request, journalled as service events of CloudTrail. */
+import type { AccountRegion } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+
+/**
+ * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys were
+ * exported from the HSMs, or unwrapped into them. `RecordAuditHead`: the end of an HSM's audit log.
+ */
+export type ClusterEventName =
+  | 'CreateCluster'
+  | 'UpdateCluster'
+  | 'InitializeCluster'
+  | 'ActivateCluster'
+  | 'DeleteCluster'
+  | 'CreateHsm'
+  | 'DeleteHsm'
+  | 'EraseLostHsm'
+  | 'HsmTampered'
+  | 'CreateBackup'
+  | 'DeleteBackup'
+  | 'RecordAuditHead'
+  | 'RecordExports'
+  | 'RecordUnwrapped';
+
+export interface ClusterEvent extends AccountRegion {
+  readonly name: ClusterEventName;
+  readonly resources: readonly string[];
+  readonly additionalEventData: JsonObject;
+  /** See `ServiceEvent.isRequested`. */
+  readonly isRequested?: true;
+}
+
+export interface ClusterEvents {
+  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  commit(change: RowsChange, event: ClusterEvent): Promise<void>;
+}

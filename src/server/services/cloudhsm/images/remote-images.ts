@@ -1,0 +1,259 @@
+/**
+ * Fetches the images of clusters on other machines, and makes a new key wait for one.
+ *
+ * Every change on the server waits for a point of the repository, so a point must never wait for a machine that a
+ * tenant controls. The leader therefore fetches each image in the background as soon as a host reports a change, and the
+ * next point takes whatever has arrived. Only CreateKey in that cluster waits: the HSMs generate the key, the call asks
+ * them for their number of changes, and it commits the key's row once a point has an image with that many. If none
+ * comes, the key never existed, and the job for orphans removes it from the HSMs.
+ *
+ * An HSM counts a change before the other members have it, so an image from another member can be credited with a key
+ * that is still on its way. The number of keys shows that: the leader then fetches again, and CreateKey waits for it.
+ */
+import { hash } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Clock } from '../../../../base/clock.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { MIB } from '../../../../base/lru-cache.ts';
+import { SERVER } from '../../../../base/scheduling/party.ts';
+import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import { PART } from '../../../../keys/hsm-host/backup-files.ts';
+import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
+import { changesOf } from '../cluster/changes.ts';
+import { type ClusterRecord, locationOf } from '../cluster.ts';
+import { newId } from '../ids.ts';
+import {
+  type ClusterImage,
+  hasChanges,
+  type ImageRepository,
+  type ImageWithBytes,
+  type StoredImage,
+} from './image.ts';
+import type { SpareImages } from './spare-images.ts';
+
+/** Every image stays in the repository for days. In bytes, this lets an account add about 1 GiB a day. */
+const RATION = { burst: 128 * MIB, perSecond: 12 * 1024 };
+/** An attempt costs this much even if it fails or is empty, because it causes a point. */
+const MIN_COST = 16 * 1024;
+const WAIT_MS = 30_000;
+const POLL_MS = 20;
+const RETRY_MS = 1000;
+const TOO_MANY = 'the account has sent too many images, and must wait';
+
+const NO_REPOSITORY = 'The server has no backup: docs/operate/backup.md';
+const FAILING = "The server's backup is failing. Its operator can find the reason with: lockholm status";
+const SAME_DISK = "The server's backup is on the same disk as its data.";
+const NO_IMAGE =
+  "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
+const NO_TARGET =
+  'The machine of the HSMs sends no backup. Start lockholm hsm host there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
+
+interface Parts {
+  readonly host: HsmHosts;
+  readonly clock: Clock;
+}
+
+export class RemoteImages {
+  /** Undefined if the server has none. */
+  repository: ImageRepository | undefined;
+  /** Undefined until the data folder is known. */
+  spares: SpareImages | undefined;
+  readonly #parts: Parts;
+  /** The following are keyed by cluster id. */
+  readonly #fetched = new Map<string, ImageWithBytes>();
+  readonly #fetching = new Set<string>();
+  readonly #failures = new Map<string, { readonly message: string; readonly at: number }>();
+  /** The image that was last given to a point, which the repository may not show yet. */
+  readonly #taken = new Map<string, ClusterImage | undefined>();
+  /** The number of keys that the HSMs had reported when the last image was requested. */
+  readonly #reportedKeys = new Map<string, number>();
+  /** Keyed by account. */
+  readonly #rations = new Map<string, TokenBucket>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the newest image of a cluster in the repository, wherever its HSMs are. */
+  newestOf(clusterId: string): StoredImage | undefined {
+    return this.repository?.images.find((image) => image.clusterId === clusterId);
+  }
+
+  /** See `ImageRepository.read`. */
+  async read(party: string, { copy }: StoredImage, at: number, size: number): Promise<Buffer | undefined> {
+    return this.repository?.read(party, copy, at, size);
+  }
+
+  /** Returns why new keys are not backed up, and what to do. Without a cluster, they are the server's own. */
+  whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
+    if (this.repository === undefined) return NO_REPOSITORY;
+    if (cluster?.device !== undefined) return `The keys are only in the device ${cluster.device}.`;
+    if (this.repository.isFailing && !this.repository.refusesInOutage) return FAILING;
+    if (cluster?.elsewhere === undefined) return this.repository.isOnDataDisk ? SAME_DISK : undefined;
+    const hosts = cluster.hsms.flatMap((hsm) => this.#parts.host.find(locationOf(cluster, hsm)) ?? []);
+    if (hosts.length > 0 && hosts.every(({ backupTarget }) => backupTarget.kind === 'none')) return NO_TARGET;
+    if (this.newestOf(cluster.id) === undefined && this.#sourcesOf(cluster).length === 0) return NO_IMAGE;
+    const failure = this.#failures.get(cluster.id);
+    return failure && `The last backup of the HSMs failed: ${failure.message}.`;
+  }
+
+  /**
+   * Resolves when the repository has all that the cluster's HSMs have now, or at once if they send no images. Rejects
+   * with KMSInternalException if that takes too long, unless the operator accepts keys without a backup.
+   */
+  async awaitImage(cluster: ClusterRecord): Promise<void> {
+    const { repository } = this;
+    const { host } = this.#parts;
+    // A host that has just been disconnected may have a target.
+    const sendsNone = cluster.hsms.every(
+      (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
+    );
+    if (repository === undefined || cluster.elsewhere === undefined || sendsNone) return;
+    const began = this.#parts.clock.now();
+    // Each host also reports these numbers to the leader, which then fetches an image.
+    const changes = await changesOf(cluster.hsms, this.#parts, true).catch(() => undefined);
+    const sources = this.#sourcesOf(cluster);
+    const keys = this.#keysIn(sources);
+    const isKnown = changes !== undefined && sources.length > 0;
+    for (const end = performance.now() + WAIT_MS; isKnown && performance.now() < end; await delay(POLL_MS)) {
+      const image = this.newestOf(cluster.id);
+      const hasKeys = image !== undefined && (image.content.keys >= keys || image.created > began);
+      if (hasKeys && hasChanges(image, changes)) return;
+    }
+    if (!repository.refusesInOutage) return;
+    const reason = this.whyNotBackedUp(cluster) ?? 'Check the connection with their machine, and try again.';
+    throw new ServiceError(
+      'KMSInternalException',
+      `No key was created, because the HSMs of ${cluster.id} could not be backed up. ${reason}`,
+      'server',
+    );
+  }
+
+  /** Returns the image for a point: one that has arrived, or the `known` one, or the spare. `save` must copy a new one. */
+  async take<Saved extends ClusterImage>(
+    cluster: ClusterRecord,
+    known: Saved | undefined,
+    save: (image: ClusterImage, bytes: Buffer) => Promise<Saved>,
+  ): Promise<Saved | undefined> {
+    const fetched = this.#fetched.get(cluster.id);
+    const added = fetched ?? (await this.spares?.newerThan(known, cluster.id));
+    const image = added === undefined ? known : await save(added.image, added.bytes);
+    if (this.#fetched.get(cluster.id) === fetched) this.#fetched.delete(cluster.id);
+    this.#taken.set(cluster.id, image);
+    this.refresh(cluster);
+    return image;
+  }
+
+  /** In the background, updates the spare, and on the leader fetches an image if the cluster has changed. Never throws. */
+  refresh(cluster: ClusterRecord): void {
+    const { id, account, state, hsms } = cluster;
+    const { host } = this.#parts;
+    this.#updateSpare(cluster);
+    if (state !== 'ACTIVE') this.#fetched.delete(id);
+    if (state !== 'ACTIVE' || this.repository === undefined || !host.isLeading || this.#fetching.has(id))
+      return;
+    const sources = this.#sourcesOf(cluster);
+    const changes = Object.fromEntries(hsms.map((hsm) => [hsm.id, host.status(hsm.id)?.changes ?? 0]));
+    const last =
+      this.#fetched.get(id)?.image ?? (this.#taken.has(id) ? this.#taken.get(id) : this.newestOf(id));
+    const hasSameTarget = ({ remote }: Source): boolean =>
+      remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
+    const keys = this.#keysIn(sources);
+    const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
+    const isCurrent =
+      last !== undefined && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
+    if (isCurrent) this.#failures.delete(id);
+    const now = performance.now();
+    if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;
+    const ration = this.#rations.getOrInsertComputed(account, () => new TokenBucket(RATION));
+    if (ration.waitMs(now) > 0) {
+      this.#failures.set(id, { message: TOO_MANY, at: now });
+      return;
+    }
+    this.#fetching.add(id);
+    void this.#fetchFromAny(id, sources, changes, ration).then(() => {
+      this.#fetching.delete(id);
+      // A change may have been reported in the meantime.
+      this.refresh(cluster);
+    });
+  }
+
+  /** Without a repository, the spare of a running cluster would come to have keys that were deleted since. */
+  #updateSpare(cluster: ClusterRecord): void {
+    if (cluster.elsewhere === undefined) return;
+    const isObsolete =
+      cluster.state !== 'ACTIVE' || (this.repository === undefined && this.#sourcesOf(cluster).length > 0);
+    const image = isObsolete ? undefined : this.newestOf(cluster.id);
+    if (isObsolete || image !== undefined)
+      void this.spares?.update(cluster.id, image, (each) => this.read(SERVER, each, 0, each.content.size));
+  }
+
+  /** Returns the number of keys that all of these HSMs had at their last reports. */
+  #keysIn(sources: readonly Source[]): number {
+    return Math.min(...sources.map(({ hsmId }) => this.#parts.host.status(hsmId)?.keys ?? 0));
+  }
+
+  /** Returns the active HSMs whose hosts have a target. */
+  #sourcesOf(cluster: ClusterRecord): readonly Source[] {
+    const { host } = this.#parts;
+    return cluster.hsms.flatMap((hsm) => {
+      const { machine } = locationOf(cluster, hsm);
+      const { kind = 'none', recipient } = host.find(locationOf(cluster, hsm))?.backupTarget ?? {};
+      if (machine === undefined || kind === 'none' || host.state(hsm.id) !== 'active') return [];
+      return [{ hsmId: hsm.id, remote: { target: kind, machine, ...(recipient && { recipient }) } }];
+    });
+  }
+
+  async #fetchFromAny(
+    clusterId: string,
+    sources: readonly Source[],
+    changes: Readonly<Record<string, number>>,
+    ration: TokenBucket,
+  ): Promise<void> {
+    const keys = this.#keysIn(sources);
+    for (const { hsmId, remote } of sources) {
+      const created = this.#parts.clock.now();
+      try {
+        const { bytes, content } = await this.#fetch(hsmId, ration);
+        const image = {
+          clusterId,
+          backupId: newId('backup'),
+          created,
+          content: { ...content, changes },
+          remote,
+        };
+        this.#fetched.set(clusterId, { image, bytes });
+        this.#reportedKeys.set(clusterId, keys);
+        this.#failures.delete(clusterId);
+        return this.repository?.wake();
+      } catch (error) {
+        const message = error instanceof HsmError ? error.message.slice(0, 200) : 'an internal error';
+        this.#failures.set(clusterId, { message, at: performance.now() });
+      } finally {
+        ration.spend(MIN_COST, performance.now());
+      }
+    }
+  }
+
+  async #fetch(hsmId: string, ration: TokenBucket) {
+    const { host } = this.#parts;
+    const { size, keys, hostOpens, sha256: stated } = await host.call('makeImage', { hsmId });
+    const sha256 = Buffer.from(stated).toString('hex');
+    // The account's other clusters may have spent the ration while this machine took its time to answer.
+    if (ration.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
+    ration.spend(size, performance.now());
+    const bytes = Buffer.alloc(size);
+    for (let offset = 0; offset < size; offset += PART) {
+      const { part } = await host.call('readImage', { hsmId, offset });
+      Buffer.from(part).copy(bytes, offset);
+    }
+    if (hash('sha256', bytes) !== sha256) throw new HsmError('internal', 'the image does not match its hash');
+    return { bytes, content: { size, sha256, keys, hostOpens } };
+  }
+}
+
+interface Source {
+  readonly hsmId: string;
+  readonly remote: NonNullable<ClusterImage['remote']>;
+}

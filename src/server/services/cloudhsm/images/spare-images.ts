@@ -1,0 +1,112 @@
+/**
+ * Keeps a spare of each cluster's newest image in the data folder (docs/internals/formats/hsm-image.md).
+ *
+ * A new repository starts empty, a former one is behind, and a bucket's copies cannot be read after a rotation of the
+ * seal. A machine that is lost or locked at that time cannot send its image again, so the next point takes the spare.
+ * An image without a recovery key gets no spare, because the unlock code would then open a copy of the server's disk.
+ */
+import { hash } from 'node:crypto';
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../../../base/clock.ts';
+import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import type { ClusterImage, ImageWithBytes, StoredImage } from './image.ts';
+
+const MAGIC = 'lockholm-hsm-spare-image-v1 ';
+
+const needsSpare = ({ remote }: ClusterImage): boolean => remote !== undefined && remote.target !== 'server';
+
+export class SpareImages {
+  readonly #folder: string;
+  readonly #clock: Clock;
+  /** Each cluster's spare, or null if it has none. A cluster is absent until that is known. */
+  readonly #kept = new Map<string, ClusterImage | null>();
+  /** One image at a time is in memory. */
+  readonly #updates = new TaskQueue();
+  /** What the next update of each cluster is to keep. */
+  readonly #wanted = new Map<string, StoredImage | undefined>();
+
+  constructor(folder: string, clock: Clock) {
+    this.#clock = clock;
+    this.#folder = folder;
+  }
+
+  /** Returns the cluster's spare if it is intact, and newer than the image that the repository has, if any. */
+  async newerThan(known: ClusterImage | undefined, clusterId: string): Promise<ImageWithBytes | undefined> {
+    return (await this.#isNewerThan(known, clusterId)) ? this.#read(clusterId) : undefined;
+  }
+
+  async #isNewerThan(other: ClusterImage | undefined, clusterId: string): Promise<boolean> {
+    if (!this.#kept.has(clusterId)) await this.#read(clusterId);
+    const kept = this.#kept.get(clusterId);
+    if (!kept) return false;
+    // A spare that was made while the clock was ahead must not displace later images.
+    return other === undefined || (kept.created > other.created && kept.created <= this.#clock.now());
+  }
+
+  async #read(clusterId: string): Promise<ImageWithBytes | undefined> {
+    const file = await readFile(join(this.#folder, clusterId)).catch(() => undefined);
+    const spare = file && spareIn(file, clusterId);
+    if (!this.#kept.has(clusterId)) this.#kept.set(clusterId, spare?.image ?? null);
+    return spare;
+  }
+
+  /**
+   * Makes `image` the cluster's spare, or removes the spare if that is undefined. `load` returns the bytes of an image.
+   * It never rejects: after a failure the earlier spare stays, and the next call tries again.
+   */
+  async update(
+    clusterId: string,
+    image: StoredImage | undefined,
+    load: (image: StoredImage) => Promise<Buffer | undefined>,
+  ): Promise<void> {
+    const isQueued = this.#wanted.has(clusterId);
+    this.#wanted.set(clusterId, image && needsSpare(image) ? image : undefined);
+    if (isQueued) return;
+    const store = (): Promise<void> => {
+      const wanted = this.#wanted.get(clusterId);
+      this.#wanted.delete(clusterId);
+      return wanted === undefined ? this.#remove(clusterId) : this.#keep(wanted, load);
+    };
+    await this.#updates.run(store).catch(() => undefined);
+  }
+
+  async #keep(stored: StoredImage, load: (image: StoredImage) => Promise<Buffer | undefined>): Promise<void> {
+    const { copy: _, ...image } = stored;
+    const { clusterId, backupId, content } = image;
+    if ((await this.#isNewerThan(image, clusterId)) || this.#kept.get(clusterId)?.backupId === backupId)
+      return;
+    const bytes = await load(stored);
+    if (bytes === undefined || hash('sha256', bytes) !== content.sha256) return;
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    const head = Buffer.from(`${MAGIC}${JSON.stringify(image)}\n`);
+    await replaceFileDurably(join(this.#folder, clusterId), Buffer.concat([head, bytes]), 0o600);
+    this.#kept.set(clusterId, image);
+  }
+
+  async #remove(clusterId: string): Promise<void> {
+    await rm(join(this.#folder, clusterId), { force: true });
+    this.#kept.set(clusterId, null);
+  }
+}
+
+/** The file is not authenticated. The tenant's secrets authenticate the image, and its id becomes part of a file name. */
+function spareIn(file: Buffer, clusterId: string): ImageWithBytes | undefined {
+  const end = file.indexOf('\n');
+  if (file.toString('latin1', 0, MAGIC.length) !== MAGIC) return undefined;
+  try {
+    const image: ClusterImage = JSON.parse(file.toString('utf8', MAGIC.length, end));
+    const bytes = file.subarray(end + 1);
+    const isIntact =
+      image.clusterId === clusterId &&
+      /^backup-\w+$/.test(image.backupId) &&
+      needsSpare(image) &&
+      Number.isFinite(image.created) &&
+      Object.values(image.content.changes).every(Number.isInteger) &&
+      hash('sha256', bytes) === image.content.sha256;
+    return isIntact ? { image, bytes } : undefined;
+  } catch {
+    return undefined;
+  }
+}

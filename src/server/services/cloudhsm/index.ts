@@ -1,0 +1,98 @@
+/** AWS CloudHSM v2. A reset keeps its tables, because the processes of HSMs keep running. */
+
+import * as model from '../../../base/aws/shapes/cloudhsmv2.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { hsmBackupTable } from './backup.ts';
+import { clusterTable, hsmsByAddress } from './cluster.ts';
+import { hsmLimitTable } from './clusters.ts';
+import { effects } from './effects.ts';
+import { notSupported } from './errors.ts';
+import { tenantMachineTable } from './machines/machine.ts';
+import * as operations from './operations/index.ts';
+import { addExportReceipt } from './operator/add-export-receipt.ts';
+import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
+import { giveUpHsmHost } from './operator/give-up-hsm-host.ts';
+import { listHsmClusters } from './operator/list-hsm-clusters.ts';
+import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
+import { cloudHsmProblems } from './problems.ts';
+import { backupResource, clusterResource } from './resources.ts';
+import { cloudHsmJobs, startCloudHsm } from './start.ts';
+
+const operatorOperations = (started: Awaited<ReturnType<typeof startCloudHsm>>) => [
+  listHsmClusters(started.directory),
+  backUpHsmClusters(started.clusterBackups),
+  addExportReceipt(started),
+  giveUpHsmHost(started),
+  recordSavedSecrets(started.clusters),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
+export const cloudHsmService = defineService({
+  name: 'cloudhsm',
+  actionPrefix: 'cloudhsm',
+  model,
+  start: startCloudHsm,
+  protocols: ['json', 'cbor'],
+  signatures: 'standard',
+  errors: {
+    quota: 'CloudHsmResourceLimitExceededException',
+    internal: 'CloudHsmInternalFailureException',
+    unavailable: 'CloudHsmServiceException',
+    unsupported: notSupported,
+  },
+  tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable, tenantMachineTable],
+  resources: [clusterResource, backupResource],
+  operations: Object.values(operations),
+  effects,
+  atLimit: { RestoreBackup: 'allowed', PutResourcePolicy: 'overdraft' },
+  inConsole: 'all',
+  // The file of a backup names no others, and a reset keeps it.
+  content: { listedFiles: async () => [], free: () => undefined },
+  init: 'none',
+  problems: cloudHsmProblems,
+  jobs: (started) => cloudHsmJobs(started),
+  operatorOperations,
+});
+
+// What other folders may use.
+
+export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
+export type { CloudHsm } from './cloudhsm.ts';
+export { ReportReadings } from './cluster/report-readings.ts';
+export {
+  ageInHours,
+  type ClusterRecord,
+  clusterTable,
+  type HsmRecord,
+  hasHadHsms,
+  locationOf,
+  machinesOf,
+} from './cluster.ts';
+export { Clusters } from './clusters.ts';
+export { clusterIdIn } from './ids.ts';
+export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
+export { declareHsmMachine } from './machines/declare.ts';
+export {
+  isTenantMachine,
+  type MachineProvider,
+  presentProvider,
+  type TenantMachine,
+  tenantMachineTable,
+} from './machines/machine.ts';
+export {
+  addHsmMachine,
+  giveUpHsmMachine,
+  listHsmMachines,
+  type MachineParts,
+  removeHsmMachine,
+} from './machines/operations.ts';
+export { describeKeyBackup, getHsmImage, giveUpHsm, restoreHsm } from './machines/recovery.ts';
+export type { SavedCluster } from './operator/cluster-backups.ts';
+export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
+export { deviceStates } from './operator/hsm-inventory.ts';
+export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
+
+export { cloudHsmProblems };

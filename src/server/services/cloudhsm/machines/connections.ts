@@ -1,0 +1,116 @@
+/** Keeps a node's hosts in line with the machines that tenants have added, and with the operator's allow-list. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
+import { HostClient } from '../../../../keys/hsm-host/client.ts';
+import { remoteHsmClient } from '../../../../keys/hsm-host/remote-host.ts';
+import { retryConflicts } from '../../../platform/database/conflict.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { settingTable } from '../../../platform/database/table.ts';
+import type { Platform } from '../../../platform/service/platform.ts';
+import {
+  bindingOf,
+  GIVEN_UP_HOSTS,
+  isAllowedAddress,
+  notAllowed,
+  type TenantMachine,
+  tenantMachineTable,
+} from './machine.ts';
+
+type Parts = Pick<Platform, 'rows' | 'engine' | 'hsmHost' | 'live' | 'log'>;
+
+/** Every failure reads the same, so that a tenant cannot scan the ports of the allowed networks. */
+const ADVICE =
+  'check that lockholm hsm host runs there, and that the port is open to the server. After a restore of the server, restart it';
+
+export class MachineConnections {
+  readonly #parts: Parts;
+  readonly #loads = new TaskQueue();
+  /** Keyed by row id. `terms` has everything whose change needs a new client. */
+  readonly #known = new Map<string, { readonly terms: unknown; readonly client: HostClient }>();
+  /** The allow-list of the last complete load. Undefined if a load has failed since. */
+  #applied: readonly string[] | undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the client of the machine with this row id. */
+  clientOf(id: string): HostClient | undefined {
+    return this.#known.get(id)?.client;
+  }
+
+  /** Loads all machines if the allow-list has changed, or if a load has failed. */
+  async refresh(): Promise<void> {
+    if (!isDeepStrictEqual(this.#applied, this.#parts.live.current.hsmAllowList)) await this.load();
+  }
+
+  /** Applies the rows whose ids begin with `prefix`. Never rejects: `refresh` retries. */
+  load(prefix = ''): Promise<void> {
+    return this.#loads.run(async () => {
+      const { rows, live, log, hsmHost } = this.#parts;
+      const allowList = live.current.hsmAllowList;
+      try {
+        const gone = new Set(this.#known.keys().filter((id) => id.startsWith(prefix)));
+        for await (const { id, value } of scanAll(rows, tenantMachineTable, prefix)) {
+          // A removed machine can be added again.
+          if (value.givenUp === undefined) hsmHost.givenUp.delete(value.id);
+          else hsmHost.givenUp.add(value.id);
+          if (value.givenUp !== undefined) continue;
+          gone.delete(id);
+          this.#put(id, value, isAllowedAddress(value.host, allowList));
+        }
+        for (const id of gone) this.#remove(id);
+        for await (const { id } of scanAll(rows, settingTable, GIVEN_UP_HOSTS))
+          hsmHost.givenUp.add(id.slice(GIVEN_UP_HOSTS.length));
+        if (prefix === '') this.#applied = allowList;
+      } catch (error) {
+        this.#applied = undefined;
+        log.warn('hsm-machines-not-loaded', { error });
+      }
+    });
+  }
+
+  #put(rowId: string, { id, account, host, port, zones }: TenantMachine, isAllowed: boolean): void {
+    const terms = { host, port, zones, isAllowed };
+    if (isDeepStrictEqual(this.#known.get(rowId)?.terms, terms)) return;
+    this.#remove(rowId);
+    const use = { account, zones: zones.length > 0 ? zones : undefined, added: { id, port } };
+    const remote = {
+      address: { host, port },
+      name: id,
+      advice: ADVICE,
+      readKey: () => retryConflicts(() => this.#prepareConnection(rowId)),
+      warn: (event: string, facts: object) => this.#parts.log.warn(event, { ...facts, account }),
+    };
+    // A forbidden machine keeps its place, or the account's next HSM would silently go to a machine of the operator.
+    const client = isAllowed
+      ? remoteHsmClient(remote, use)
+      : new HostClient({ ...use, machine: host, requestPair: () => undefined });
+    if (!isAllowed) client.problem = notAllowed(host);
+    this.#known.set(rowId, { terms, client });
+    this.#parts.hsmHost.add(client);
+  }
+
+  #remove(id: string): void {
+    const client = this.clientOf(id);
+    this.#known.delete(id);
+    if (client !== undefined) this.#parts.hsmHost.remove(client);
+  }
+
+  /** Returns the machine's key. Only this node can see that the machine is its own, so it first records that. */
+  async #prepareConnection(id: string): Promise<Buffer> {
+    const { rows, engine, hsmHost } = this.#parts;
+    const stored = await rows.get(tenantMachineTable, id);
+    if (stored === undefined) throw new Error('it was removed');
+    const { value } = stored;
+    if (!value.wasOnServer && hsmHost.isServerAddress(value.host))
+      await rows.commit(tenantMachineTable.update(stored, { ...value, wasOnServer: true }));
+    const { password } = await engine.call('openStoreCredential', {
+      binding: encodeBinding(bindingOf(value)),
+      token: Buffer.from(value.token, 'base64'),
+    });
+    return Buffer.from(password, 'hex');
+  }
+}

@@ -1,0 +1,69 @@
+/** DeclareHsmMachine, an operation of the `lockholm` service. Only custody answers about the account's data use it. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type * as model from '../../../../base/aws/shapes/lockholm.ts';
+import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
+import { OWN_HARDWARE, parseLaw, unknownLaw } from '../../../../custody/laws.ts';
+import { operationsOf } from '../../../platform/service/operation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import { type MachineProvider, tenantMachineTable } from './machine.ts';
+import type { MachineParts } from './operations.ts';
+
+/** Each company that has had the machine stays on record. */
+const MAX_PROVIDERS = 8;
+/** Earlier addresses of the account's own hardware. One that drops off the record counts as rented. */
+const MAX_OWN_ADDRESSES = 64;
+const operation = operationsOf<typeof model, MachineParts>();
+
+/** Declares who rents out a machine at its present address. */
+export const declareHsmMachine = operation('DeclareHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['MachineId', 'Provider', 'Laws'],
+  async run({ MachineId: id, Provider: name, Laws = [] }, call, _, { rows }) {
+    // The declaration improves answers, and the session of a role may belong to an outsider.
+    if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
+      throw accessDenied('Only a user of the account, or its root, can declare whose an HSM machine is.');
+    if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
+    if (name === OWN_HARDWARE && Laws.length > 0)
+      throw validationError('A machine of your own has the laws of your account. Leave out Laws.');
+    const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
+    if (stored === undefined)
+      throw new ServiceError(
+        'NotFoundException',
+        `The account has no machine ${id}. To list them: lockholm hsm machine list`,
+      );
+    const { host, providers: before = [] } = stored.value;
+    const declared = {
+      name,
+      laws: [...new Set(Laws.map(lawOf))],
+      host,
+      by: call.caller.arn,
+      time: call.time,
+    };
+    const last = before.at(-1);
+    const isSame = last && isDeepStrictEqual({ ...last, time: call.time }, declared);
+    const providers = isSame ? before : [...formerProviders(before, declared), declared];
+    if (providers.filter((each) => !isOwn(each)).length > MAX_PROVIDERS)
+      throw new ServiceError(
+        'LimitExceededException',
+        `A machine can have had ${MAX_PROVIDERS} providers. Add a new machine instead.`,
+      );
+    await call.commit(tenantMachineTable.update(stored, { ...stored.value, providers }));
+  },
+});
+
+function lawOf(text: string) {
+  const law = parseLaw(text);
+  if (law === undefined) throw validationError(`${unknownLaw(text)}.`);
+  return law;
+}
+
+const isOwn = ({ name }: MachineProvider): boolean => name === OWN_HARDWARE;
+
+function formerProviders(before: readonly MachineProvider[], { name, host, time }: MachineProvider) {
+  const kept = before.filter((each) => each.host !== host || (each.name !== name && !isOwn(each)));
+  const dropped = kept.filter(isOwn).slice(0, -MAX_OWN_ADDRESSES);
+  return kept.filter((each) => !dropped.includes(each)).map((each) => ({ until: time, ...each }));
+}

@@ -1,0 +1,213 @@
+/** AddHsmMachine, ListHsmMachines, GiveUpHsmMachine and RemoveHsmMachine, which are operations of the `lockholm` service. */
+
+import type * as model from '../../../../base/aws/shapes/lockholm.ts';
+import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
+import { encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
+import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
+import { hostAheadRow } from '../../../../keys/hsm-host/last-commit.ts';
+import { tenantMachineId } from '../../../../keys/hsm-host/tenant-machine-id.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges, settingTable } from '../../../platform/database/table.ts';
+import { operationsOf } from '../../../platform/service/operation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { giveUpHsms } from '../cluster/give-up.ts';
+import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
+import { hsmLimitTable } from '../clusters.ts';
+import type { ClusterBackups } from '../operator/cluster-backups.ts';
+import type { MachineConnections } from './connections.ts';
+import {
+  bindingOf,
+  isAllowedAddress,
+  isCanonicalAddress,
+  notAllowed,
+  presentProvider,
+  type TenantMachine,
+  tenantMachineTable,
+} from './machine.ts';
+
+export interface MachineParts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly cloudHsm: CloudHsm & {
+    readonly machines: MachineConnections;
+    readonly clusterBackups: ClusterBackups;
+  };
+}
+
+const MAX_MACHINES = 6;
+const operation = operationsOf<typeof model, MachineParts>();
+const conflict = (message: string) => new ServiceError('ConflictException', message);
+const listMachines = (rows: Rows, account: string) =>
+  Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
+
+/** Adds a machine, or updates the address, key and zones of the one with this `HostId`. */
+export const addHsmMachine = operation('AddHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['Address', 'Port', 'Zones'],
+  async run(
+    { HostId, Address: host, Port: port, Key, Zones: zones = [] },
+    call,
+    _,
+    { rows, engine, cloudHsm },
+  ) {
+    const { account, caller } = call;
+    // The report counts the machine as the account's, but the session of a role may belong to an outsider.
+    if (caller.type !== 'Root' && caller.type !== 'IAMUser')
+      throw accessDenied('Only a user of the account, or its root, can add an HSM machine.');
+    if (!isCanonicalAddress(host))
+      throw validationError(
+        'Address must be an IP address in its shortest form, such as 192.0.2.7 or 2001:db8::7.',
+      );
+    if (!isAllowedAddress(host, cloudHsm.allowList())) throw validationError(notAllowed(host));
+    if (cloudHsm.host.find({ account, machine: HostId }) !== undefined)
+      throw conflict('The settings of the server name this machine already. Start it without --profile.');
+    const id = tenantMachineId(account, HostId);
+    const [rowId, limitId] = [`${account}/${id}`, `${account}/machines`];
+    // Read this row before the machines, so that a commit between the two reads causes a conflict.
+    const limit = await rows.get(hsmLimitTable, limitId);
+    const all = await listMachines(rows, account);
+    const stored = all.find((each) => each.id === rowId);
+    if (stored?.value.givenUp !== undefined)
+      throw new ServiceError(
+        'MachineGivenUpException',
+        `This machine was given up, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm hsm machine remove ${id}`,
+      );
+    requirePlace(
+      zones,
+      all.flatMap((each) => (each === stored || each.value.givenUp !== undefined ? [] : each.value)),
+    );
+    const binding = encodeBinding(bindingOf({ account, id }));
+    const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
+    const machine: TenantMachine = {
+      // A move by another caller is a new addition, so that the report names who gave the address.
+      ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
+        ? stored.value
+        : { account, id, addedBy: caller.arn, added: call.time }),
+      ...{ host, port, zones },
+      wasOnServer: stored?.value.wasOnServer || cloudHsm.host.isServerAddress(host),
+      token: Buffer.from(token).toString('base64'),
+    };
+    call.record.responseElements = { machineId: id };
+    await call.commit(
+      joinChanges(
+        tenantMachineTable.upsert(rowId, stored, machine),
+        hsmLimitTable.upsert(limitId, limit, {}),
+      ),
+    );
+    await cloudHsm.machines.load(rowId);
+    return { MachineId: id };
+  },
+});
+
+/** Throws unless the account may have another machine, and none of the others gets the same zones. */
+function requirePlace(zones: readonly string[], others: readonly TenantMachine[]): void {
+  if (others.length >= MAX_MACHINES)
+    throw new ServiceError('LimitExceededException', `An account can have ${MAX_MACHINES} HSM machines.`);
+  const rival = others.find((other) =>
+    zones.length === 0 ? other.zones.length === 0 : other.zones.some((zone) => zones.includes(zone)),
+  );
+  if (rival !== undefined)
+    throw conflict(
+      `The machine at ${rival.host} gets the HSMs of these zones. Name others with --zones, or run: lockholm hsm machine remove ${rival.id}. If that machine is lost, add --restore with the folder of your secrets.`,
+    );
+}
+
+/** Lists the account's machines, and whether this node reaches them. */
+export const listHsmMachines = operation('ListHsmMachines', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  async run(_input, { account }, _, { rows, cloudHsm }) {
+    const clusters = await Array.fromAsync(cloudHsm.clusters.everywhere(`${account}/`), ({ value }) => value);
+    const Machines = (await listMachines(rows, account)).map(({ id, value }) => {
+      const client = cloudHsm.machines.clientOf(id);
+      return {
+        MachineId: value.id,
+        Address: value.host,
+        Port: value.port,
+        Zones: value.zones,
+        AddedBy: value.addedBy,
+        Added: value.added,
+        OnServer: value.wasOnServer,
+        Provider: presentProvider(value)?.name,
+        Connected: client?.machineId !== undefined,
+        ...(client?.problem !== undefined && { Problem: client.problem }),
+        ...(value.givenUp !== undefined && { GivenUp: value.givenUp }),
+        Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
+      };
+    });
+    const { host } = cloudHsm;
+    return { Machines, UsesServerHsms: host.local !== undefined && host.usableBy(account).length === 0 };
+  },
+});
+
+function clusterOn(machine: string, { region, id, state, hsms, lost = [] }: ClusterRecord) {
+  const isThere = (hsm: HsmRecord): boolean => hsm.machine === machine;
+  if (state === 'DELETED' || ![...hsms, ...lost].some(isThere)) return [];
+  return [{ Region: region, ClusterId: id, HsmIds: hsms.filter(isThere).map((hsm) => hsm.id) }];
+}
+
+async function requireMachine(rows: Rows, account: string, id: string) {
+  const stored = await rows.get(tenantMachineTable, `${account}/${id}`);
+  if (stored !== undefined) return stored;
+  throw new ServiceError(
+    'NotFoundException',
+    `The account has no machine ${id}. To list them: lockholm hsm machine list`,
+  );
+}
+
+/** Refuses a lost machine from now on, and frees its zones for another. GiveUpHsm comes first, for each of its HSMs. */
+export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['MachineId'],
+  async run({ MachineId: id }, call, _, { rows, cloudHsm }) {
+    const stored = await requireMachine(rows, call.account, id);
+    if (stored.value.givenUp !== undefined) return;
+    if (cloudHsm.machines.clientOf(stored.id)?.machineId !== undefined)
+      throw conflict(`The machine ${id} answers, so it is not lost.`);
+    const isThere = ({ machine }: HsmRecord): boolean => machine === id;
+    const changes = [tenantMachineTable.update(stored, { ...stored.value, givenUp: call.time })];
+    for await (const cluster of cloudHsm.clusters.everywhere(`${call.account}/`)) {
+      const { id: clusterId, region, hsms, lost } = cluster.value;
+      const hsm = hsms.find(isThere);
+      if (hsm !== undefined)
+        throw conflict(`The machine has ${hsm.id} of ${clusterId} in ${region}. Give its HSMs up first.`);
+      // An HSM that was deleted earlier would be erased if the machine came back.
+      if (lost?.some(isThere)) changes.push(giveUpHsms(cluster, isThere, call.time, cloudHsm));
+    }
+    await call.commit(joinChanges(changes));
+    await cloudHsm.machines.load(stored.id);
+  },
+});
+
+/** Forgets a machine, and erases nothing there. If it is added again it has the same id, so its backups are found. */
+export const removeHsmMachine = operation('RemoveHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['MachineId'],
+  async run({ MachineId: id }, call, _, { rows, cloudHsm: { machines } }) {
+    const stored = await requireMachine(rows, call.account, id);
+    const isConnected = machines.clientOf(stored.id)?.machineId !== undefined;
+    for await (const { value } of scanAll(rows, clusterTable, `${call.account}/`)) {
+      // On a machine that is lost, a deletion may never end.
+      const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
+      if (hsm !== undefined)
+        throw conflict(
+          `The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is lost for good: lockholm hsm machine give-up ${id}`,
+        );
+    }
+    const ahead = await rows.get(settingTable, hostAheadRow(id));
+    await call.commit(
+      joinChanges(tenantMachineTable.delete(stored), ahead ? settingTable.delete(ahead) : {}),
+    );
+    await machines.load(stored.id);
+  },
+});

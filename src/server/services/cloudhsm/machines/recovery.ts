@@ -1,0 +1,227 @@
+/** The operations of the `lockholm` service with which a tenant checks the backup of its HSMs, and replaces lost ones. */
+
+import type * as model from '../../../../base/aws/shapes/lockholm.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { headerOfBackup } from '../../../../keys/hsm/client/backup-header.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import { PART } from '../../../../keys/hsm-host/backup-files.ts';
+import type { Location } from '../../../../keys/hsm-host/hosts.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { operationsOf, type Resolver } from '../../../platform/service/operation.ts';
+import { existing, noResource } from '../../../platform/service/resolvers.ts';
+import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
+import { requireBackup, requireReady } from '../backups.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { giveUpHsms } from '../cluster/give-up.ts';
+import { type ClusterRecord, type HsmRecord, putCluster, type StoredCluster } from '../cluster.ts';
+import { requireCluster } from '../clusters.ts';
+import { invalidRequest, resourceNotFound } from '../errors.ts';
+import type { StoredImage } from '../images/image.ts';
+import { addHsm } from '../operations/create-hsm.ts';
+import { clusterResource } from '../resources.ts';
+import { machineProblem, requireBackupAt } from '../rules/machine.ts';
+import { isTenantMachine } from './machine.ts';
+import type { MachineParts } from './operations.ts';
+
+const operation = operationsOf<typeof model, MachineParts>();
+const PAGE = 4 * 1024 * 1024;
+
+/** These operations do what a call of CloudHSM does, so a policy that denies that call must stop them too. */
+const onCluster =
+  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
+  async (...given) => {
+    const { resolved, targets } = await existing(clusterResource, 'ClusterId')(...given);
+    return { resolved, targets: [...targets, ...targets.map((each) => ({ ...each, action: alsoNeeds }))] };
+  };
+
+/**
+ * Removes an HSM without a last backup. If its machine answers, the caller must ask for the erasure, so that a machine
+ * which has just come back does not lose the only copy of its keys.
+ */
+export const giveUpHsm = operation('GiveUpHsm', {
+  on: onCluster('cloudhsm:DeleteHsm'),
+  accepts: 'all',
+  readOnly: false,
+  audit: ['ClusterId', 'HsmId', 'Erase'],
+  async run({ HsmId, Erase }, call, stored, { cloudHsm: parts }) {
+    const { value: cluster } = stored;
+    const hsm = cluster.hsms.find(({ id }) => id === HsmId);
+    if (hsm === undefined) {
+      if (cluster.lost?.some(({ id, givenUp }) => id === HsmId && givenUp !== undefined)) return;
+      throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
+    }
+    const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;
+    // A tenant's machine can answer and still never finish a deletion. On a shared one, the process would stay behind.
+    const isStuck = hsm.state === 'DELETE_IN_PROGRESS' && isTenantMachine(hsm.machine);
+    if (isReachable && !Erase && !isStuck)
+      throw invalidRequest(
+        `The machine of ${HsmId} answers. Unlock the HSM, or add --erase to erase it without a backup.`,
+      );
+    const isErased = isReachable && Erase === true;
+    call.record.responseElements = { isErased };
+    await call.commit(
+      isErased
+        ? eraseWithoutBackup(stored, hsm, call.time, parts)
+        : giveUpHsms(stored, ({ id }) => id === HsmId, call.time, parts),
+    );
+    parts.reconcile(stored.id);
+  },
+});
+
+function eraseWithoutBackup(
+  stored: StoredCluster,
+  { lastBackup, ...hsm }: HsmRecord,
+  now: number,
+  { timers }: CloudHsm,
+): RowsChange {
+  const { account, region, id: clusterId, start, hsms } = stored.value;
+  const leaving = { deleted: now, deletedIn: start, ...hsm, state: 'DELETE_IN_PROGRESS' } as const;
+  return joinChanges(
+    putCluster(stored, { hsms: hsms.map((each) => (each.id === hsm.id ? leaving : each)) }),
+    timers.deleteHsm({ account, region, clusterId, hsmId: hsm.id }, now),
+    lastBackup === undefined ? {} : timers.takeBackup({ account, region, backupId: lastBackup }, now),
+  );
+}
+
+/** Says why a new key would be on one disk only. */
+export const describeKeyBackup = operation('DescribeKeyBackup', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: ['ClusterId'],
+  async run({ ClusterId: id }, call, _, { cloudHsm: { clusters, images } }) {
+    const cluster = id === undefined ? undefined : requireCluster(await clusters.get(call, id), id).value;
+    const Problem = images.whyNotBackedUp(cluster);
+    return Problem === undefined ? {} : { Problem };
+  },
+});
+
+/**
+ * An image and the unlock code yield even keys that are not extractable, which the administrator of HSMs on the
+ * operator's machines cannot get otherwise. So only an image under a recovery key is returned whole: the holder of that
+ * key had the HSMs' files. Of any other, the caller gets the header, which an HSM that restores it shows to anyone.
+ */
+export const getHsmImage = operation('GetHsmImage', {
+  on: onCluster('cloudhsm:DescribeBackups'),
+  accepts: 'all',
+  readOnly: true,
+  audit: ['ClusterId', 'Offset'],
+  async run({ Offset: offset = 0 }, _call, { value: cluster }, { cloudHsm: { images, clusterBackups } }) {
+    const image = images.newestOf(cluster.id);
+    const KeyIds = offset === 0 ? await clusterBackups.keysSince(cluster, undefined) : [];
+    if (image === undefined) {
+      const Problem = images.whyNotBackedUp(cluster) ?? 'No image of it has been made yet.';
+      return { KeyIds, NewerKeyIds: KeyIds, Problem };
+    }
+    const { target = 'server', recipient } = image.remote ?? {};
+    const part = await readImage(
+      cluster.account,
+      image,
+      target === 'recovery-key' ? offset : 0,
+      PAGE,
+      images,
+    );
+    const hasMore = target === 'recovery-key' && offset + PAGE < image.content.size;
+    return {
+      KeyIds,
+      NewerKeyIds: offset === 0 ? await clusterBackups.keysMissingFrom(cluster, image) : [],
+      Image: {
+        BackupId: image.backupId,
+        Created: image.created,
+        Target: target,
+        ...(recipient && { Recipient: recipient }),
+        Part: target === 'server' ? headerOf(part) : part,
+        ...(hasMore && { NextOffset: offset + PAGE }),
+      },
+    };
+  },
+});
+
+function headerOf(start: Buffer): Buffer {
+  const header = headerOfBackup(start);
+  if (header === undefined) throw invalidRequest('The image is not a backup of an HSM.');
+  return header;
+}
+
+async function readImage(
+  account: string,
+  image: StoredImage,
+  at: number,
+  size: number,
+  images: CloudHsm['images'],
+) {
+  const part = await images.read(account, image, at, size);
+  if (part !== undefined) return part;
+  throw new ServiceError(
+    'ConflictException',
+    `The image ${image.backupId} cannot be read from the server's backup. Ask its operator to run lockholm backup verify.`,
+  );
+}
+
+/** Like CreateHsm for a cluster without HSMs, but the caller chooses the backup, which may be the newest image. */
+export const restoreHsm = operation('RestoreHsm', {
+  on: onCluster('cloudhsm:CreateHsm'),
+  accepts: 'all',
+  readOnly: false,
+  audit: ['ClusterId', 'AvailabilityZone', 'BackupId'],
+  async run({ AvailabilityZone, BackupId: id }, call, stored, { cloudHsm: parts }) {
+    const { value: cluster } = stored;
+    if (cluster.state !== 'ACTIVE' || cluster.hsms.length > 0)
+      throw invalidRequest(
+        `The cluster ${cluster.id} has HSMs or was never activated, so it is not restored.`,
+      );
+    const image = parts.images.newestOf(cluster.id);
+    const row = await parts.backups.get(cluster, id);
+    const provide = async (location: Location, placed: ClusterRecord): Promise<RowsChange> => {
+      if (image?.backupId === id && image.remote?.target === 'server')
+        await sendImage(image, location, parts);
+      if (image?.backupId === id && row === undefined) return adoptImage(image, location, placed, parts);
+      if (requireReady(requireBackup(row, id)).clusterId !== cluster.id)
+        throw invalidRequest(`The backup ${id} is of another cluster.`);
+      return requireBackupAt(location, placed, id, parts);
+    };
+    const { HsmId = '' } = await addHsm({ AvailabilityZone }, call, stored, parts, { id, provide });
+    return { HsmId };
+  },
+});
+
+/** Returns the change that makes the image a backup of the cluster, with its file on the machine. */
+async function adoptImage(
+  { backupId, created, content }: StoredImage,
+  location: Location,
+  cluster: ClusterRecord,
+  { host }: CloudHsm,
+): Promise<RowsChange> {
+  const { machine } = location;
+  const found = await host.callAt(location, 'hasBackup', { backupId }).catch(explainRefusal);
+  if (machine === undefined || !found.exists)
+    throw invalidRequest(
+      'The machine of this zone does not have the image. Start it with lockholm hsm host --restore.',
+    );
+  const backup = { ...newBackup(cluster, backupId, created), state: 'READY', content } as const;
+  return hsmBackupTable.insert(backupRowId(backup, backupId), { ...backup, machines: [machine] });
+}
+
+async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
+  // With the unlock code, the file yields keys that are not extractable. A machine's own claim does not earn it that.
+  if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
+    throw invalidRequest(
+      "An image from the operator's machines is restored only on the operator's machines.",
+    );
+  if (host.find(location)?.backupTarget.kind !== 'server')
+    throw invalidRequest('The machine of this zone must run lockholm hsm host with --backup-to-server.');
+  const {
+    backupId,
+    content: { size },
+  } = image;
+  const whole = await readImage(location.account, image, 0, size, images);
+  for (let offset = 0; offset < size; offset += PART) {
+    const part = whole.subarray(offset, offset + PART);
+    await host.callAt(location, 'writeBackup', { backupId, size, offset, part }).catch(explainRefusal);
+  }
+}
+
+function explainRefusal(error: unknown): never {
+  throw error instanceof HsmError ? invalidRequest(`The HSM machine failed: ${error.message}.`) : error;
+}

@@ -1,0 +1,108 @@
+import type { Target } from '../../../../base/aws/call.ts';
+import type { CopyBackupToRegionRequest, Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import { parseRegion, type Region } from '../../../../base/ids.ts';
+import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { Resolver } from '../../../platform/service/operation.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import { type BackupRecord, backupRowId, hsmBackupTable, type StoredBackup } from '../backup.ts';
+import { requireReady } from '../backups.ts';
+import { type CloudHsm, operation } from '../cloudhsm.ts';
+import { hsmLimitTable } from '../clusters.ts';
+import { invalidRequest } from '../errors.ts';
+import { backupArn, newId } from '../ids.ts';
+import { backupResource } from '../resources.ts';
+import { requireNoReservedTags, requireValidTags } from '../tags.ts';
+
+/** Copies never expire, and each can take 64 MiB on every host. */
+const MAX_COPIES = 100;
+
+interface Copy {
+  readonly source: StoredBackup;
+  readonly region: Region;
+  readonly id: string;
+  readonly tags: readonly Tag[];
+}
+
+/**
+ * The caller needs the action in both Regions, and TagResource if the copy gets tags (Service Authorization Reference,
+ * "dependent actions").
+ */
+const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async (
+  input,
+  call,
+  parts,
+  action,
+) => {
+  const { account } = call;
+  const region = parseRegion(input.DestinationRegion);
+  if (region === undefined || !parts.serves(region))
+    throw invalidRequest(`The Region ${input.DestinationRegion} is not served here.`);
+  const { targets, resolved } = await existing(backupResource, 'BackupId')(input, call, parts, action);
+  const id = newId('backup');
+  const tags = input.TagList ?? (await parts.backups.get(call, input.BackupId))?.value.tags ?? [];
+  const tagging: Target = {
+    action: 'cloudhsm:TagResource',
+    resource: backupArn({ account, region }, id),
+    account,
+    conditions: (key) => tagCondition(key, { resource: tags, added: tags, removed: undefined }),
+  };
+  const inDestination = [...targets, ...(tags.length > 0 ? [tagging] : [])];
+  return {
+    targets: [...targets, ...inDestination.map((target) => ({ ...target, region }))],
+    resolved: () => ({ source: resolved(), region, id, tags }),
+  };
+};
+
+/** CloudHSM API reference, "CopyBackupToRegion". The copy has no resource policy, and no cluster's retention applies. */
+export const copyBackupToRegion = operation('CopyBackupToRegion', {
+  on: onBothRegions,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['BackupId', 'DestinationRegion', 'TagList'],
+  async run(_input, call, { source: stored, region, id, tags }, parts) {
+    const { content, policy: _policy, restoredBy: _restoredBy, ...source } = requireReady(stored);
+    if (region === call.region) throw invalidRequest(`The backup is in ${region} already.`);
+    requireValidTags(tags);
+    requireNoReservedTags(tags.map(({ Key }) => Key));
+    const copy: BackupRecord = {
+      ...source,
+      region,
+      id,
+      state: 'CREATE_IN_PROGRESS',
+      neverExpires: false,
+      tags,
+      source: { region: source.region, backupId: source.id, copied: call.time, size: content?.size ?? 0 },
+    };
+    call.record.responseElements = { destinationBackupArn: backupArn(copy, id) };
+    await call.commit(
+      joinChanges(
+        await countCopy(call.account, parts),
+        hsmBackupTable.insert(backupRowId(copy, id), copy),
+        parts.timers.takeBackup({ account: call.account, region, backupId: id }, call.time),
+      ),
+    );
+    return {
+      DestinationBackup: {
+        CreateTimestamp: source.created,
+        SourceRegion: source.region,
+        SourceBackup: source.id,
+        SourceCluster: source.clusterId,
+      },
+    };
+  },
+});
+
+/** Returns a change that conflicts with concurrent copies. Rejects if the account has reached its limit. */
+async function countCopy(account: string, { rows }: CloudHsm): Promise<RowsChange> {
+  const id = `${account}/copies`;
+  const limit = await rows.get(hsmLimitTable, id);
+  let copies = 0;
+  for await (const { value } of scanAll(rows, hsmBackupTable, `${account}/`))
+    if (value.source !== undefined && value.state !== 'DELETED') copies += 1;
+  if (copies >= MAX_COPIES)
+    throw invalidRequest(`There are ${MAX_COPIES} copies of backups in this account, which is the limit.`);
+  return hsmLimitTable.upsert(id, limit, {});
+}

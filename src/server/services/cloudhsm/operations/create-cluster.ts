@@ -1,0 +1,117 @@
+import type { Resolution } from '../../../../base/aws/call.ts';
+import type { CreateClusterRequest } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { existing, noResource } from '../../../platform/service/resolvers.ts';
+import { putBackup, type StoredBackup } from '../backup.ts';
+import { requireReady } from '../backups.ts';
+import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
+import { operation } from '../cloudhsm.ts';
+import { describeCluster } from '../cluster/describe.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+import { clusterArn, newId } from '../ids.ts';
+import { backupResource } from '../resources.ts';
+import { chosenDevice } from '../rules/device.ts';
+import { requireAnyHost } from '../rules/machine.ts';
+import {
+  MAX_CLUSTERS,
+  modeOf,
+  requireHsmType,
+  requireNetworkType,
+  retentionDays,
+  zonesOf,
+} from '../rules/new-cluster.ts';
+import { recordSecretsTag } from '../saved-secrets.ts';
+import { chosenMode, requireValidNetworks, requireValidTags } from '../tags.ts';
+
+/** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
+export const createCluster = operation('CreateCluster', {
+  on: (input, ...rest): MaybePromise<Resolution<() => StoredBackup | null>> =>
+    input.SourceBackupId === undefined
+      ? noResource(input, ...rest)
+      : onSource({ ...input, id: input.SourceBackupId }, ...rest),
+  accepts: 'all',
+  readOnly: false,
+  audit: [
+    'BackupRetentionPolicy',
+    'HsmType',
+    'Mode',
+    'NetworkType',
+    'SourceBackupId',
+    'SubnetIds',
+    'TagList',
+  ],
+  async run(input, call, backup, parts) {
+    const cluster = newCluster(input, call, backup, parts);
+    const counted = await parts.clusters.counted(call);
+    if (counted.clusters >= MAX_CLUSTERS)
+      throw invalidRequest(
+        `There are ${MAX_CLUSTERS} clusters in this account and Region, which is the limit.`,
+      );
+    const { account, region, id, created } = cluster;
+    call.record.resources.push(clusterArn(call, id));
+    call.record.responseElements = { clusterId: id };
+    await call.commit(
+      joinChanges(
+        clusterTable.insert(clusterRowId(call, id), cluster),
+        counted.change,
+        backup === null ? {} : recordRestore(backup, account),
+        parts.timers.createCluster({ account, region, clusterId: id }, created),
+      ),
+    );
+    return { Cluster: describeCluster(cluster, parts.host) };
+  },
+});
+
+function newCluster(
+  input: CreateClusterRequest,
+  call: CloudHsmCall,
+  backup: StoredBackup | null,
+  parts: CloudHsm,
+): ClusterRecord {
+  const { HsmType, TagList = [] } = input;
+  requireHsmType(HsmType);
+  requireNetworkType(input.NetworkType);
+  requireValidTags(TagList);
+  requireValidNetworks(TagList);
+  const start = chosenMode(TagList);
+  const source = backup === null ? undefined : requireReady(backup);
+  if (source !== undefined && start !== undefined && start !== source.start)
+    throw invalidRequest(
+      `The HSMs of the backup are ${source.start}, and so are those restored from it. Their administrator can ` +
+        'change that afterwards: lockholm hsm mode.',
+    );
+  requireAnyHost(call.account, parts.host);
+  const device = chosenDevice(TagList, call.account, source, parts);
+  const id = newId('cluster');
+  return {
+    account: call.account,
+    region: call.region,
+    id,
+    state: 'CREATE_IN_PROGRESS',
+    created: call.time,
+    hsmType: HsmType,
+    mode: modeOf(input, source?.mode),
+    start: start ?? source?.start ?? 'attended',
+    subnets: zonesOf(call, input.SubnetIds),
+    retentionDays: retentionDays(input.BackupRetentionPolicy),
+    family: source?.family ?? id,
+    ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
+    ...(source !== undefined && source.account !== call.account && { sourceAccount: source.account }),
+    ...(device !== undefined && { device }),
+    tags: TagList,
+    ...recordSecretsTag(TagList, call.time),
+    hsms: [],
+  };
+}
+
+/** The custody report of the owner needs this record. The write also conflicts with a withdrawal of the share. */
+function recordRestore(backup: StoredBackup, account: AccountId): RowsChange {
+  const { account: owner, restoredBy = [] } = backup.value;
+  return account === owner ? {} : putBackup(backup, { restoredBy: [...new Set([...restoredBy, account])] });
+}
+
+const onSource = existing(backupResource, 'id');

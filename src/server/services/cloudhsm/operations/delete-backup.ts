@@ -1,0 +1,32 @@
+import { DAY_MS } from '../../../../base/clock.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import { putBackup } from '../backup.ts';
+import { operation } from '../cloudhsm.ts';
+import { describeBackup } from '../cluster/describe.ts';
+import { invalidRequest } from '../errors.ts';
+import { backupResource } from '../resources.ts';
+
+/** "Deleting and restoring backups", CloudHSM user guide. */
+const PENDING_DAYS = 7;
+
+/** CloudHSM API reference, "DeleteBackup". The backup can be restored until it is destroyed seven days later. */
+export const deleteBackup = operation('DeleteBackup', {
+  on: existing(backupResource, 'BackupId'),
+  accepts: 'all',
+  readOnly: false,
+  audit: ['BackupId'],
+  async run(_input, call, backup, { timers }) {
+    const { account, region, id, state } = backup.value;
+    if (state !== 'READY') throw invalidRequest(`The backup ${id} is in state ${state}.`);
+    const deletion = call.time + PENDING_DAYS * DAY_MS;
+    const change = { state: 'PENDING_DELETION', deletion } as const;
+    await call.commit(
+      joinChanges(
+        putBackup(backup, change),
+        timers.destroyBackup({ account, region, backupId: id }, deletion),
+      ),
+    );
+    return { Backup: describeBackup({ ...backup.value, ...change }) };
+  },
+});

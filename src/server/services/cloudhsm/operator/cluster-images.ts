@@ -1,0 +1,155 @@
+/** Backups of clusters for a backup of the server. They have no row until a restore uses them. */
+
+import { existsSync, rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { spareImagesPath } from '../../../../base/files/data-files.ts';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import { hasHsmStore, hsmBackupsPath, IMAGE_BACKUP_ID } from '../../../../keys/hsm-host/files.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { backupProblem } from '../cluster/back-up-now.ts';
+import { changesOf } from '../cluster/changes.ts';
+import { restoreHsms } from '../cluster/restore-hsms.ts';
+import type { ClusterRecord } from '../cluster.ts';
+import { newId } from '../ids.ts';
+import type { ClusterImage, ImageRepository } from '../images/image.ts';
+import { SpareImages } from '../images/spare-images.ts';
+
+export interface StaleCluster {
+  readonly clusterId: string;
+  readonly account: string;
+  readonly problem: string;
+}
+
+/** A hung HSM must not stop the backup of everything else. */
+const DEADLINE_MS = 3000;
+
+const hasLocalHsms = ({ state, hsms, elsewhere }: ClusterRecord): boolean =>
+  state === 'ACTIVE' && hsms.length > 0 && elsewhere === undefined;
+
+export class ClusterImages {
+  readonly #parts: CloudHsm;
+  readonly #data: string;
+  readonly #scratch: string;
+  readonly #queue = new TaskQueue();
+
+  constructor(parts: CloudHsm, data: string) {
+    this.#parts = parts;
+    this.#data = data;
+    this.#scratch = join(hsmBackupsPath(data), IMAGE_BACKUP_ID);
+    rmSync(this.#scratch, { force: true });
+    parts.images.spares = new SpareImages(spareImagesPath(data), parts.clock);
+  }
+
+  /** Makes clusters on other machines send their images to this repository. */
+  useRepository(repository: ImageRepository): void {
+    this.#parts.images.repository = repository;
+  }
+
+  /**
+   * Returns the newest image of each cluster on other machines, without waiting for any. A cluster keeps its image while
+   * it has no HSM, because that may be the only copy of its keys. `save` must copy the bytes of a new image.
+   */
+  async takeRemote<Saved extends ClusterImage>(
+    known: readonly Saved[],
+    save: (image: ClusterImage, bytes: Buffer) => Promise<Saved>,
+  ): Promise<readonly Saved[]> {
+    const images: Saved[] = [];
+    for await (const { value: cluster } of this.#parts.clusters.everywhere()) {
+      if (cluster.state !== 'ACTIVE' || cluster.elsewhere === undefined) continue;
+      const before = known.find(({ clusterId }) => clusterId === cluster.id);
+      const image = await this.#parts.images.take(cluster, before, save);
+      if (image !== undefined) images.push(image);
+    }
+    return images;
+  }
+
+  /**
+   * Returns an image of each local cluster. It is the `known` one if the cluster is locked, or is unchanged and `renew`
+   * is false. `save` must copy the file of a new image. If `isStrict`, a cluster that cannot be asked counts as stale.
+   */
+  async take<Saved extends ClusterImage>(
+    known: readonly Saved[],
+    renew: boolean,
+    save: (image: ClusterImage, path: string) => Promise<Saved>,
+    isStrict = false,
+  ) {
+    const images: Saved[] = [];
+    const stale: StaleCluster[] = [];
+    for await (const { value: cluster } of this.#parts.clusters.everywhere()) {
+      if (!hasLocalHsms(cluster)) continue;
+      let image = known.find(({ clusterId }) => clusterId === cluster.id);
+      const held = image?.content.changes;
+      const changes = await Promise.race([
+        changesOf(cluster.hsms, this.#parts, isStrict).catch(() => undefined),
+        delay(DEADLINE_MS, undefined, { ref: false }),
+      ]);
+      const hasChanged =
+        !held || !changes || Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
+      try {
+        if (changes === undefined) throw new HsmError('unavailable', 'An HSM does not respond.');
+        if (hasChanged || renew) image = await this.#queue.run(() => this.#make(cluster, changes, save));
+      } catch (error) {
+        if (!(error instanceof HsmError)) throw error;
+        if (hasChanged)
+          stale.push({ clusterId: cluster.id, account: cluster.account, problem: error.message });
+      }
+      if (image !== undefined) images.push(image);
+    }
+    return { images, stale };
+  }
+
+  /** Returns the change that recreates the local HSMs of a restored server, each cluster from its newest backup. */
+  async restore(images: readonly ClusterImage[]) {
+    const changes: RowsChange[] = [];
+    const lost: string[] = [];
+    for await (const cluster of this.#parts.clusters.everywhere()) {
+      const { value } = cluster;
+      if (!hasLocalHsms(value) || value.hsms.some((hsm) => hasHsmStore(this.#data, hsm.id))) continue;
+      const added = images
+        .filter(({ clusterId }) => clusterId === value.id)
+        .map(({ backupId, created, content }) => ({
+          ...newBackup(value, backupId, created),
+          state: 'READY' as const,
+          content,
+        }));
+      const stored = (await this.#parts.backups.ofCluster(value, value.id)).map((row) => row.value);
+      for (const backup of added)
+        if (!stored.some(({ id }) => id === backup.id))
+          changes.push(hsmBackupTable.insert(backupRowId(backup, backup.id), backup));
+      const newest = [...added, ...stored]
+        .sort((a, b) => b.created - a.created)
+        .find(({ state, id }) => state === 'READY' && existsSync(join(hsmBackupsPath(this.#data), id)));
+      if (newest === undefined) lost.push(value.id);
+      else changes.push(restoreHsms(cluster, newest, this.#parts));
+    }
+    return { change: joinChanges(changes), lost };
+  }
+
+  async #make<Saved>(
+    cluster: ClusterRecord,
+    changes: Readonly<Record<string, number>>,
+    save: (image: ClusterImage, path: string) => Promise<Saved>,
+  ): Promise<Saved> {
+    const { host, clock } = this.#parts;
+    const source = cluster.hsms.find(({ id }) => host.state(id) === 'active');
+    if (source === undefined)
+      throw new HsmError('state', backupProblem(cluster, host) ?? 'No HSM is active.');
+    const created = clock.now();
+    try {
+      const made = await host.call('backup', { hsmId: source.id, backupId: IMAGE_BACKUP_ID });
+      const content = { ...made, sha256: Buffer.from(made.sha256).toString('hex'), changes };
+      return await save(
+        { clusterId: cluster.id, backupId: newId('backup'), created, content },
+        this.#scratch,
+      );
+    } finally {
+      await rm(this.#scratch, { force: true });
+    }
+  }
+}

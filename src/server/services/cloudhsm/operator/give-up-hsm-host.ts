@@ -1,0 +1,85 @@
+import { flag, listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { rootArn } from '../../../../base/ids.ts';
+import { joinChanges, settingTable } from '../../../platform/database/table.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { giveUpHsms } from '../cluster/give-up.ts';
+import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../cluster.ts';
+import type { MachineConnections } from '../machines/connections.ts';
+import { GIVEN_UP_HOSTS, isTenantMachine } from '../machines/machine.ts';
+
+type Parts = CloudHsm & { readonly machines: MachineConnections };
+
+/** Gives up a host of the settings that does not answer, with the HSMs of all accounts on it. */
+export const giveUpHsmHost = (parts: Parts) =>
+  operatorOperation({
+    name: 'GiveUpHsmHost',
+    input: structure(
+      {
+        /** Its name or address in the settings, without the port. */
+        Host: text,
+        DryRun: flag,
+      },
+      ['DryRun'],
+    ),
+    output: structure({ Effects: listOf(text) }),
+    readOnly: false,
+    approval: {
+      isExempt: ({ DryRun }) => DryRun === true,
+      async describe({ Host }) {
+        const { effects, accounts } = await findLoss(Host, parts);
+        return { effects, accounts, boundTo: [] };
+      },
+    },
+    audit: ['Host', 'DryRun'],
+    async run({ Host, DryRun }, call) {
+      const { machines, clusters, isThere, accounts, effects } = await findLoss(Host, parts);
+      if (DryRun) return { Effects: effects };
+      call.record.resources.push(...accounts.map(rootArn));
+      const refusals = machines.filter((id) => !parts.host.givenUp.has(id));
+      await call.commit(
+        joinChanges(
+          refusals.map((id) => settingTable.insert(GIVEN_UP_HOSTS + id, {})),
+          clusters.map((stored) => giveUpHsms(stored, isThere(stored.value), call.time, parts)),
+        ),
+      );
+      await parts.machines.load();
+      return { Effects: effects };
+    },
+  });
+
+/** A replacement may have the name of the lost host, so only the machines of that name that do not answer count. */
+async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
+  const all = await Array.fromAsync(rows.everywhere());
+  const named = all.flatMap(({ value }) => machinesOf(value)).filter(({ names }) => names.at(-1) === name);
+  const machines = [...new Set(named.map(({ id }) => id))].filter(
+    (id) => !isTenantMachine(id) && host.remote.every(({ machineId }) => machineId !== id),
+  );
+  if (machines.length === 0)
+    throw new ServiceError(
+      'NotFoundException',
+      `No host ${name} that has had HSMs is unreachable. lockholm status shows the address of each HSM.`,
+    );
+  const isThere = (cluster: ClusterRecord) => (hsm: HsmRecord) =>
+    hsm.givenUp === undefined && machines.includes(locationOf(cluster, hsm).machine ?? '');
+  const clusters = all.filter(({ value }) => [...value.hsms, ...(value.lost ?? [])].some(isThere(value)));
+  const outcomeOf = (cluster: ClusterRecord): string => {
+    if (!cluster.hsms.every(isThere(cluster))) return 'keeps its keys on other machines';
+    return images.newestOf(cluster.id) === undefined
+      ? 'loses every key that is in no copy of the folder hsm-backups'
+      : "keeps the keys in the server's backup, which its tenant can restore";
+  };
+  const effects = [
+    `Give up the HSM host ${name}. If it returns it is refused, and its files are not erased.`,
+    'The custody report counts its HSMs as still having their keys, and their last exports as unknown.',
+    ...clusters.map(({ value }) => `${value.id} of account ${value.account} ${outcomeOf(value)}.`),
+  ];
+  return {
+    machines,
+    clusters,
+    isThere,
+    effects,
+    accounts: [...new Set(clusters.map(({ value }) => value.account))],
+  };
+}

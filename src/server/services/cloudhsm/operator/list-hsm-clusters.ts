@@ -1,0 +1,62 @@
+import { count, listOf, structure, text, type ValueOf } from '../../../../base/aws/operator-shapes.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
+
+export type HsmClusters = ValueOf<typeof output>;
+
+const hsm = structure(
+  {
+    HsmId: text,
+    Address: text,
+    Port: count,
+    /** The state that the HSM reports. Absent while it is unknown. */
+    State: text,
+    /** SHA-256 of its public key, hexadecimal; absent while it is not known. */
+    Identity: text,
+  },
+  ['State', 'Identity'],
+);
+const cluster = structure(
+  {
+    ClusterId: text,
+    AccountId: text,
+    Region: text,
+    State: text,
+    Start: text,
+    /** SHA-256 of the key in its certificate, hexadecimal; absent before the cluster is initialized. */
+    FirstKey: text,
+    Hsms: listOf(hsm),
+  },
+  ['FirstKey'],
+);
+
+const output = structure({ Clusters: listOf(cluster) });
+
+/** Lists the addresses of the HSMs of all accounts. A client needs a login as well. */
+export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) =>
+  operatorOperation({
+    name: 'ListHsmClusters',
+    input: structure({}),
+    output,
+    readOnly: true,
+    audit: [],
+    async run() {
+      return { Clusters: (await clusters.everywhere()).map(shown) };
+    },
+  });
+
+const shown = ({ id, account, region, state, start, firstKey, hsms }: ClusterEntry) => ({
+  ClusterId: id,
+  AccountId: account,
+  Region: region,
+  State: state,
+  Start: start,
+  ...(firstKey !== undefined && { FirstKey: firstKey }),
+  Hsms: hsms.map((each) => ({
+    HsmId: each.id,
+    Address: each.address.host,
+    Port: each.address.port,
+    ...(each.state !== undefined && { State: each.state }),
+    ...(each.identity !== '' && { Identity: each.identity }),
+  })),
+});

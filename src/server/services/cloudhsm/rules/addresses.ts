@@ -1,0 +1,105 @@
+/**
+ * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one in a
+ * subnet. On another machine each has its own port, stored as `:<port>`, because the address of that machine may
+ * change. On a machine that a tenant added it is `:<port>/<machine id>`, so that tenants do not compete for ports.
+ */
+
+import { createHash } from 'node:crypto';
+import { addressText, CLOUDHSM_PORT } from '../../../../keys/hsm/client/address.ts';
+import type { HsmAddress } from '../../../../keys/hsm/client/connection.ts';
+import type { HostClient } from '../../../../keys/hsm-host/client.ts';
+import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, type HsmRecord, hsmsByAddress, locationOf, machinesOf } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+import { presumedHost } from './machine.ts';
+
+export interface AllocatedAddress {
+  readonly address: string;
+  readonly change: RowsChange;
+}
+
+const TRIES = 64;
+
+/**
+ * Returns a free address, or the requested IpAddress `wanted`, with the change that reserves it. If another request
+ * reserves it first, the commit conflicts. Throws CloudHsmInvalidRequestException if no such address is available.
+ */
+export async function allocateAddress(
+  hsmId: string,
+  wanted: string | undefined,
+  { machine, machineId, options: { added } }: HostClient,
+  { rows, network, clusters }: CloudHsm,
+): Promise<AllocatedAddress> {
+  const isRemote = machine !== undefined;
+  const portAt = (index: number) =>
+    added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
+  // An HSM that was given up while its machine was cut off may still run there, and listen on its port.
+  const abandoned = new Set<string>();
+  for await (const { value } of isRemote ? clusters.everywhere() : [])
+    for (const hsm of value.lost ?? [])
+      if (hsm.givenUp !== undefined && locationOf(value, hsm).machine === machineId)
+        abandoned.add(hsm.address);
+  const isFree = async (address: string): Promise<boolean> =>
+    !abandoned.has(address) && (await rows.get(hsmsByAddress, address)) === undefined;
+  if (wanted !== undefined) {
+    if (isRemote) throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
+    const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
+    if (!ours)
+      throw invalidRequest(
+        `IpAddress must be in the range ${network.prefix}.0.1 to ${network.prefix}.255.254.`,
+      );
+    if (!(await isFree(wanted))) throw invalidRequest(`The address ${wanted} is in use.`);
+    return taken(wanted, hsmId);
+  }
+  for (let attempt = 0; attempt < TRIES; attempt += 1) {
+    const address = isRemote ? portAt(attempt) : candidate(network.prefix, hsmId, attempt);
+    if (await isFree(address)) return taken(address, hsmId);
+  }
+  throw invalidRequest('No address is free for another HSM.');
+}
+
+const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');
+const portOf = ({ address }: HsmRecord): number => Number.parseInt(address.slice(1), 10);
+
+/** While the HSM's host is not connected, its last name is used, because the HSM itself may still be reachable. */
+function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
+  const location = locationOf(cluster, hsm);
+  const recorded = machinesOf(cluster)
+    .find(({ id }) => id === location.machine)
+    ?.names.at(-1);
+  return hosts.find(location)?.machine ?? recorded ?? presumedHost(cluster, hsm, hosts)?.machine ?? '';
+}
+
+/** Formats the address for `lockholm hsm --hsm`. As in AWS, it has no port if that is CloudHSM's. */
+export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
+  if (!isElsewhere(hsm))
+    return hosts.localPort === CLOUDHSM_PORT ? hsm.address : `${hsm.address}:${hosts.localPort}`;
+  return addressText({ host: machineName(cluster, hsm, hosts), port: portOf(hsm) });
+}
+
+/** The address and port that clients connect to. */
+export const addressOf = (cluster: ClusterRecord, hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
+  isElsewhere(hsm)
+    ? { host: machineName(cluster, hsm, host), port: portOf(hsm) }
+    : { host: hsm.address, port: network.port };
+
+const taken = (address: string, hsmId: string): AllocatedAddress => ({
+  address,
+  change: hsmsByAddress.insert(address, { hsmId }),
+});
+
+/**
+ * The address depends on the HSM's id, so that two servers on one machine rarely choose the same. It never ends in .0
+ * or .255.
+ */
+function candidate(prefix: string, hsmId: string, attempt: number): string {
+  const [third = 0, fourth = 0] = createHash('sha256').update(`${hsmId}/${attempt}`).digest();
+  return `${prefix}.${third}.${1 + (fourth % 254)}`;
+}
+
+function isHost(address: string): boolean {
+  const parts = address.split('.').map(Number);
+  return parts.every((part) => part <= 255) && parts[3] !== 0 && parts[3] !== 255;
+}

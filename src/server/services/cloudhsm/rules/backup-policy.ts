@@ -1,0 +1,79 @@
+/** The resource policy that shares a backup ("Working with shared backups", CloudHSM user guide). */
+import { ServiceError } from '../../../../base/errors.ts';
+import { accountInArn, parseAccountId } from '../../../../base/ids.ts';
+import { PolicyError, parsePolicy, type Statement } from '../../../../policy/document.ts';
+import { Directory } from '../../../platform/auth/directory/directory.ts';
+import { toPrincipalArns, toPrincipalIds } from '../../../platform/auth/directory/principal-ids.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import type { BackupPolicy, BackupRecord } from '../backup.ts';
+import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
+import { invalidRequest } from '../errors.ts';
+import { backupArn } from '../ids.ts';
+import { backupResource } from '../resources.ts';
+
+const DESCRIBE = 'cloudhsm:DescribeBackups';
+/** The only operations that AWS allows across accounts. So no policy can lock the owner out, or hand over control. */
+const ACTIONS = ['cloudhsm:CreateCluster', DESCRIBE];
+const ANY_ACCOUNT = '*';
+
+/** Validates a policy, and returns its stored form. Rejects with CloudHsmInvalidRequestException. */
+export async function newBackupPolicy(
+  text: string,
+  owner: string,
+  { rows }: CloudHsm,
+): Promise<BackupPolicy> {
+  try {
+    const { statements } = parsePolicy(text, 'resource');
+    if (!statements.every(hasSharingActions))
+      throw new PolicyError(`Its statements can only have the actions ${ACTIONS.join(' and ')}.`);
+    const accounts = new Set(statements.flatMap(allowedAccounts)).difference(new Set([owner]));
+    return { document: await toPrincipalIds(new Directory(rows), text), accounts: [...accounts].sort() };
+  } catch (error) {
+    const isMalformed = error instanceof ServiceError && error.code === 'MalformedPolicyDocument';
+    throw isMalformed || error instanceof PolicyError
+      ? invalidRequest(`The policy is invalid. ${error.message}`)
+      : error;
+  }
+}
+
+const hasSharingActions = ({ action }: Statement): boolean =>
+  !action.not &&
+  action.values.every((given) => ACTIONS.some((each) => each.toLowerCase() === given.toLowerCase()));
+
+/** A principal whose account is not evident counts as any account. */
+function allowedAccounts({ effect, principal }: Statement): readonly string[] {
+  if (effect === 'Deny') return [];
+  if (principal === undefined || principal.not) return [ANY_ACCOUNT];
+  return principal.values.map(
+    ({ name }) => parseAccountId(name) ?? parseAccountId(accountInArn(name)) ?? ANY_ACCOUNT,
+  );
+}
+
+/** Returns the member `Policy` of a response. It is absent if the backup has no policy. */
+export const shownPolicy = async ({ policy }: BackupRecord, { rows }: CloudHsm) =>
+  policy === undefined ? {} : { Policy: await toPrincipalArns(new Directory(rows), policy.document) };
+
+/** Returns the backups of other accounts in the call's Region that the caller may describe, without their tags. */
+export async function sharedBackups(call: CloudHsmCall, parts: CloudHsm): Promise<readonly BackupRecord[]> {
+  const shared: BackupRecord[] = [];
+  for await (const { value } of parts.backups.everywhere()) {
+    const isNamed = value.policy?.accounts.some((each) => each === call.account || each === ANY_ACCOUNT);
+    const isForeign = value.account !== call.account && value.region === call.region;
+    if (isNamed && isForeign && (await mayDescribe(value, call, parts))) shared.push({ ...value, tags: [] });
+  }
+  return shared;
+}
+
+async function mayDescribe(backup: BackupRecord, call: CloudHsmCall, parts: CloudHsm): Promise<boolean> {
+  // The copy of the record keeps these decisions out of the call's event.
+  const probe = { ...call, record: { ...call.record, allowedBy: [] } };
+  const arn = backupArn(backup, backup.id);
+  const { targets } = await existing(backupResource, 'arn')({ arn }, probe, parts, DESCRIBE);
+  try {
+    for (const target of targets) await parts.authorizer.authorize(probe, target);
+    return true;
+  } catch (error) {
+    if (error instanceof ServiceError) return false;
+    throw error;
+  }
+}

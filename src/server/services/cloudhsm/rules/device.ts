@@ -1,0 +1,44 @@
+/** Clusters whose keys are in a device: docs/operate/devices.md. */
+import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
+import type { Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import { DEVICE_NAME } from '../../../../keys/hsm/protocol/values.ts';
+import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
+import type { BackupRecord } from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import type { ClusterRecord } from '../cluster.ts';
+import { invalidRequest, tagError } from '../errors.ts';
+
+const findDevice = (name: string, account: string, parts: CloudHsm) =>
+  parts.devices().find((device) => device.name === name && device.account === account);
+
+/**
+ * Returns the device of a new cluster: that of its backup, or the one that its tags name. Throws if the account may not
+ * use that. A host on another machine checks this itself, when the PIN is entered.
+ */
+export function chosenDevice(
+  tags: readonly Tag[],
+  account: string,
+  source: BackupRecord | undefined,
+  parts: CloudHsm,
+): string | undefined {
+  const name = tags.find(({ Key }) => Key === DEVICE_TAG)?.Value;
+  if (source !== undefined && name !== undefined && name !== source.device)
+    throw invalidRequest(`The keys of the backup are not in the device ${name}, and cannot be moved there.`);
+  if (source !== undefined || name === undefined) return source?.device;
+  if (!DEVICE_NAME.test(name)) throw tagError(`The value of ${DEVICE_TAG} must be the name of a device.`);
+  if (parts.host.usableBy(account).length === 0 && findDevice(name, account, parts) === undefined)
+    throw invalidRequest(
+      `This account has no device ${name}. The operator adds devices to the setting devices: docs/operate/devices.md.`,
+    );
+  return name;
+}
+
+/** Returns what the host needs to know about the cluster's device. Settings never go to another machine. */
+export function deviceRequest(
+  { device: name, account, elsewhere }: ClusterRecord,
+  parts: CloudHsm,
+): RunRequest['device'] {
+  if (name === undefined) return undefined;
+  const found = elsewhere === undefined ? findDevice(name, account, parts) : undefined;
+  return { name, account, settings: found && JSON.stringify(found) };
+}

@@ -1,0 +1,164 @@
+/** An HSM stays on the machine where it was created. That machine is chosen by account and zone. */
+import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import type { HostClient } from '../../../../keys/hsm-host/client.ts';
+import type { HsmHosts, Location } from '../../../../keys/hsm-host/hosts.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { putBackup, remoteCopiesOf } from '../backup.ts';
+import { requireBackup } from '../backups.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, type HsmRecord, locationOf, machinesOf, withMachine } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+import { isTenantMachine, tenantMachineTable } from '../machines/machine.ts';
+
+const NO_HOST =
+  'This server has no machine for HSMs. Its operator must run lockholm hsm host and name it in the setting hsm-host: ' +
+  'docs/use/hsms-on-several-machines.md. Or add your own: docs/use/hsms-on-your-machine.md.';
+/** A host states its own id, so a hostile one could make the list grow without end. */
+const MAX_MACHINES = 64;
+
+const notReached = ({ problem, machine }: HostClient): string =>
+  problem ?? `The HSM machine ${machine} cannot be reached yet.`;
+
+/** Returns the host of an HSM. While it is not connected, that is presumably the one for its zone. */
+export function presumedHost(
+  cluster: ClusterRecord,
+  hsm: HsmRecord,
+  hosts: HsmHosts,
+): HostClient | undefined {
+  const ofZone = hosts.forZone(cluster.account, hsm.zone);
+  const isUnidentified = ofZone?.machine !== undefined && ofZone.machineId === undefined;
+  return hosts.find(locationOf(cluster, hsm)) ?? (isUnidentified ? ofZone : undefined);
+}
+
+/** Why an HSM cannot be reached now; undefined if it can. */
+export function machineProblem(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string | undefined {
+  const location = locationOf(cluster, hsm);
+  if (hosts.find(location) !== undefined) return undefined;
+  const usable = hosts.usableBy(cluster.account);
+  if (isTenantMachine(location.machine)) {
+    const own = usable.find(({ options }) => options.added?.id === location.machine);
+    return own
+      ? notReached(own)
+      : 'Its machine was removed. To add it again, run lockholm hsm host --profile there.';
+  }
+  const names = usable.map(({ machine }) => machine).join(', ');
+  if (location.machine === undefined)
+    return usable.length === 0
+      ? NO_HOST
+      : `It is on the server's own machine, whose HSMs do not run while --hsm-host is ${names}.`;
+  if (usable.length === 0)
+    return 'It is on another machine: start the server with --hsm-host set to its address.';
+  const presumed =
+    presumedHost(cluster, hsm, hosts) ?? usable.find(({ machineId }) => machineId === undefined);
+  return presumed === undefined
+    ? `It is not on ${names}, the current --hsm-host, or it is in a different folder there.`
+    : notReached(presumed);
+}
+
+/** Throws HsmError `unavailable` unless the HSM can be reached, so that a job is retried. */
+export function requireReachable(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): void {
+  const problem = machineProblem(cluster, hsm, hosts);
+  if (problem !== undefined) throw new HsmError('unavailable', problem);
+  hosts.follow(hsm.id, locationOf(cluster, hsm));
+}
+
+/** Throws CloudHsmInvalidRequestException if the account has no machine for HSMs. */
+export function requireAnyHost(account: string, hosts: HsmHosts): void {
+  if (hosts.local === undefined && hosts.usableBy(account).length === 0) throw invalidRequest(NO_HOST);
+}
+
+export interface Placement {
+  /** The cluster with the machine in its history, where the custody report finds it. */
+  readonly placed: ClusterRecord;
+  /** The id of the machine, or undefined for the server's own. */
+  readonly machine: string | undefined;
+  readonly host: HostClient;
+  /** Rewrites the row of a tenant's machine, so that its concurrent removal conflicts whichever commits first. */
+  readonly change: RowsChange;
+}
+
+/**
+ * Chooses the machine of a new HSM. `isFirst`: no earlier HSM of the cluster had keys. Throws
+ * CloudHsmInvalidRequestException if there is none, or if it is not connected.
+ */
+export async function placeHsm(
+  cluster: ClusterRecord,
+  zone: string,
+  isFirst: boolean,
+  { host: hosts, rows }: Pick<CloudHsm, 'host' | 'rows'>,
+): Promise<Placement> {
+  const { elsewhere: _first, machines: _machines, machineNames: _names, ...unplaced } = cluster;
+  const known: ClusterRecord = isFirst ? unplaced : cluster;
+  const isLocal = !isFirst && cluster.elsewhere === undefined;
+  const host = isLocal ? hosts.local : hosts.forZone(cluster.account, zone);
+  // A cluster is either on the server's machine or on others, because only the former is in backups of the server.
+  if (host === undefined || (host === hosts.local && known.elsewhere !== undefined)) {
+    const [hsm] = cluster.hsms;
+    throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
+  }
+  if (host.machine === undefined) return { placed: known, machine: undefined, host, change: {} };
+  const machine = host.machineId;
+  if (machine === undefined) throw invalidRequest(notReached(host));
+  if (hosts.find({ account: cluster.account, machine }) !== host)
+    throw invalidRequest(
+      `Two HSM machines have the id of ${host.machine}. Each needs a data folder of its own.`,
+    );
+  const row = host.options.added && (await rows.get(tenantMachineTable, `${cluster.account}/${machine}`));
+  if (host.options.added && row?.value.host !== host.machine)
+    throw invalidRequest(`The HSM machine ${host.machine} has just been removed or moved: try again.`);
+  const machines = withMachine(known, machine, host.machine, row?.value.added);
+  if (machines.length > (cluster.device === undefined ? MAX_MACHINES : 1))
+    throw invalidRequest(
+      cluster.device === undefined
+        ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
+        : `The keys are in the device ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
+    );
+  const change = row ? tenantMachineTable.update(row, row.value) : {};
+  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host, change };
+}
+
+function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: HsmHosts): string {
+  if (hosts.usableBy(account).length === 0) return NO_HOST;
+  return elsewhere === undefined && hosts.forZone(account, zone) !== undefined
+    ? "The cluster is on the server's own machine, which no longer runs HSMs. Create another cluster from its backup."
+    : `There is no machine for this account in ${zone}. Use another zone, or add a machine for this one.`;
+}
+
+/**
+ * Checks that a machine has the file of a backup, and returns the change that records a copy that its owner has put
+ * there. Throws CloudHsmInvalidRequestException if it has none.
+ */
+export async function requireBackupAt(
+  location: Location,
+  cluster: ClusterRecord,
+  backupId: string,
+  { backups, clusters, host }: CloudHsm,
+): Promise<RowsChange> {
+  const account = (backupId === cluster.sourceBackupId && cluster.sourceAccount) || cluster.account;
+  const stored = requireBackup(await backups.get({ account, region: cluster.region }, backupId), backupId);
+  const { machine } = location;
+  const copies = remoteCopiesOf(stored.value);
+  if (machine === undefined) {
+    if (stored.value.elsewhere === undefined) return {};
+    throw invalidRequest(
+      `The backup ${backupId} is on another machine: start the server with --hsm-host set to its address.`,
+    );
+  }
+  if (cluster.device !== undefined && !copies.includes(machine))
+    throw invalidRequest(`The keys are in the device ${cluster.device}, so the HSM must be on its machine.`);
+  const { exists } = await host.callAt(location, 'hasBackup', { backupId }).catch((error: unknown) => {
+    throw error instanceof HsmError ? invalidRequest('The HSM machine did not answer: try again.') : error;
+  });
+  // A machine that is reserved for another account is not the owner's to know of, or to erase a file on.
+  const isNew = !copies.includes(machine) && host.find({ account, machine }) !== undefined;
+  if (exists) return isNew ? putBackup(stored, { machines: [...copies, machine] }) : {};
+  const source = await clusters.get(cluster, stored.value.clusterId);
+  const holders = machinesOf(source?.value ?? cluster).filter(
+    ({ id }) => id !== machine && copies.includes(id),
+  );
+  const from = holders.map(({ names }) => names.at(-1)).join(' or ') || 'the machine that made it';
+  throw invalidRequest(
+    `The machine of this zone does not have the backup ${backupId}. Use a zone of ${from}, or copy the file ` +
+      `hsm-backups/${backupId} from its data folder to that of this machine.`,
+  );
+}

@@ -1,0 +1,45 @@
+/** CloudTrail's event history, read from the journal. There are no trails, because every call is always journalled. */
+
+import * as model from '../../../base/aws/shapes/cloudtrail.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { noResource } from '../../platform/service/resolvers.ts';
+import { lookupEvents } from './lookup-events.ts';
+import { LogSearch } from './search.ts';
+
+export type { LogSearch } from './search.ts';
+
+const operation = operationsOf<typeof model, LogSearch>();
+const listing = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
+
+export const cloudTrailService = defineService({
+  name: 'cloudtrail',
+  actionPrefix: 'cloudtrail',
+  model,
+  start: ({ audit }: Platform) => new LogSearch(audit.journal),
+  protocols: ['json'],
+  signatures: 'standard',
+  errors: {
+    ...commonFaults,
+    unsupported: (what) => new ServiceError('UnsupportedOperationException', `${what} is not supported.`),
+  },
+  tables: [],
+  resources: [],
+  operations: [
+    lookupEvents,
+    operation('DescribeTrails', { ...listing, run: () => ({ trailList: [] }) }),
+    operation('ListTrails', { ...listing, run: () => ({ Trails: [] }) }),
+  ],
+  // Events have names and encryption contexts, but no content, keys or secrets.
+  effects: { LookupEvents: 'none', DescribeTrails: 'none', ListTrails: 'none' },
+  atLimit: {},
+  inConsole: 'all',
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});

@@ -1,0 +1,54 @@
+/** The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's view. */
+
+import type { LogEntry } from '../../../base/aws/shapes/lockholm.ts';
+import { accountInArn } from '../../../base/ids.ts';
+import { type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
+import { ACCOUNT_DIGEST, isDigest } from '../../../verify/log/account-digest.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { isOwnEvent, type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
+
+/** Returns an event as its account may see it, or undefined if it is hidden. */
+export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
+  const { type, name, errorCode, shared } = event.envelope;
+  // Earlier versions counted the uses by legal orders, whose notice may still be delayed.
+  if (name === 'CounterSessionClosed') return undefined;
+  // Digests serve verification, and would add an event to every minute of a search.
+  if (name === ACCOUNT_DIGEST && type === 'LockholmEvent') return undefined;
+  if (name === 'CallsThrottled') return withoutThrottledResources(event);
+  // One action of the operator can concern several accounts, and each has a copy of the whole event.
+  if (type === 'LockholmEvent') return withoutForeignResources(event, undefined);
+  // A refused call would reveal that another account's key or role exists, and which key an alias names. Only an
+  // authorised call is shared with the owner.
+  if (errorCode !== undefined && shared === undefined)
+    return withoutForeignResources(event, event.body?.requestParameters);
+  return event;
+}
+
+/** Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at all. */
+export function hashedView(entry: JournalEntry): LogEntry {
+  const own = isOwnEvent(entry) && !isDigest(entry) ? parseEvent(entry) : undefined;
+  const isShown = entry.body.length > 0 && (own === undefined || tenantView(own) === own);
+  return {
+    Index: entry.index,
+    Envelope: Buffer.from(entry.envelope).toString(),
+    ...(isShown && { Body: Buffer.from(entry.body).toString('base64') }),
+  };
+}
+
+function withoutForeignResources(event: ParsedEvent, requestParameters: JsonObject | undefined): ParsedEvent {
+  const all = event.body?.resources ?? event.envelope.resources;
+  const resources = all.filter((arn) => ['', 'aws', event.envelope.account].includes(accountInArn(arn)));
+  if (resources.length === all.length) return event;
+  const envelope = { ...event.envelope, resources };
+  if (event.body === undefined) return { envelope, body: undefined };
+  const { requestParameters: _, responseElements: __, ...rest } = event.body;
+  return { envelope, body: { ...rest, resources, ...(requestParameters && { requestParameters }) } };
+}
+
+/** The summary does not say which of its calls were authorised. */
+function withoutThrottledResources({ envelope, body }: ParsedEvent): ParsedEvent {
+  const data = body?.additionalEventData;
+  if (body === undefined || !Array.isArray(data?.groups)) return { envelope, body };
+  const groups = data.groups.map((group: JsonObject) => withoutUndefined({ ...group, resource: undefined }));
+  return { envelope, body: { ...body, additionalEventData: { ...data, groups } } };
+}

@@ -1,0 +1,54 @@
+/** The EBS direct APIs, which read and write the blocks of EC2's snapshots: docs/use/snapshot-blocks.md. */
+
+import * as model from '../../../base/aws/shapes/ebs.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import { restJson } from '../../platform/api/rest-json.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { ec2Service } from '../ec2/index.ts';
+import { invalid, reasonOf } from './errors.ts';
+import * as operations from './operations/index.ts';
+import { blockTable, uploadJobs } from './uploads.ts';
+
+export const ebsService = defineService({
+  name: 'ebs',
+  actionPrefix: 'ebs',
+  model,
+  start: ({ use }: Platform) => use(ec2Service),
+  protocols: [
+    {
+      own: (service, signatures) =>
+        restJson(service, signatures, {
+          http: model.http,
+          maxPayload: BLOCK_SIZE,
+          errorMembers: (error) => ({ Reason: reasonOf(error) }),
+        }),
+    },
+  ],
+  signatures: 'standard',
+  errors: {
+    quota: 'ServiceQuotaExceededException',
+    internal: 'InternalServerException',
+    unavailable: 'InternalServerException',
+    unsupported: (what) => invalid('INVALID_PARAMETER_VALUE', `${what} is not supported.`),
+  },
+  tables: [blockTable],
+  resources: [],
+  operations: Object.values(operations),
+  effects: {
+    GetSnapshotBlock: 'reads',
+    // The new snapshot has the content of its parent.
+    StartSnapshot: 'reads',
+    ListSnapshotBlocks: 'none',
+    ListChangedBlocks: 'none',
+    PutSnapshotBlock: 'none',
+    CompleteSnapshot: 'none',
+  },
+  atLimit: { PutSnapshotBlock: 'allowed', CompleteSnapshot: 'allowed' },
+  inConsole: [],
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: uploadJobs,
+  operatorOperations: () => [],
+});

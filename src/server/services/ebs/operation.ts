@@ -1,0 +1,59 @@
+/** What the six operations share. */
+
+import type * as model from '../../../base/aws/shapes/ebs.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import type { Stored } from '../../platform/database/rows-contract.ts';
+import { operationsOf, type Resolver, type ServiceCall } from '../../platform/service/operation.ts';
+import { contextOf, type Ec2, findSnapshot, GIB, type SnapshotRecord, snapshotTarget } from '../ec2/index.ts';
+import { invalid, keyFailure, noSuchSnapshot } from './errors.ts';
+
+/** The operations run on EC2's platform, so KMS sees them as calls via EC2, which the policy of `aws/ebs` requires. */
+export const operation = operationsOf<typeof model, Ec2>();
+
+const states = {
+  completed: ({ state }: SnapshotRecord) => state === 'ready',
+  uploading: ({ state, upload }: SnapshotRecord) => upload !== undefined && state === 'pending',
+  uploaded: ({ state, upload }: SnapshotRecord) => upload !== undefined && state !== 'error',
+};
+
+/** Resolves the member SnapshotId. A snapshot that another account shares can only be read. */
+export const onSnapshot =
+  (
+    wanted: keyof typeof states,
+    request?: Parameters<typeof snapshotTarget>[4],
+  ): Resolver<{ readonly SnapshotId: string }, Stored<SnapshotRecord>, Ec2> =>
+  async ({ SnapshotId: id }, call, { rows }, action) => {
+    const visible = await findSnapshot(rows, call, id);
+    const found = wanted === 'completed' || visible?.value.account === call.account ? visible : undefined;
+    return {
+      targets: [snapshotTarget(action, call, id, found?.value, request)],
+      resolved() {
+        if (found === undefined) throw noSuchSnapshot(id);
+        if (states[wanted](found.value)) return found;
+        throw invalid(
+          'INVALID_SNAPSHOT_ID',
+          `The snapshot '${id}' is not ${wanted === 'completed' ? wanted : 'a pending upload'}.`,
+        );
+      },
+    };
+  };
+
+export function requireIndex({ size }: SnapshotRecord, index: number): void {
+  const count = (size * GIB) / BLOCK_SIZE;
+  if (index >= count) throw invalid('INVALID_BLOCK', `The block index must be less than ${count}.`);
+}
+
+/** Decrypts the data key as the caller, if there is one. It is never cached, so a disabled key stops the next call. */
+export async function withDataKey<T>(
+  { dataKeys }: Ec2,
+  call: ServiceCall,
+  { dataKey }: SnapshotRecord,
+  use: (key: Uint8Array | undefined) => Promise<T>,
+): Promise<T> {
+  const key =
+    dataKey &&
+    (await dataKeys
+      .unwrap(call, dataKey.keyArn, Buffer.from(dataKey.wrapped, 'base64'), contextOf(dataKey))
+      .catch(keyFailure));
+  return use(key).finally(() => key?.fill(0));
+}

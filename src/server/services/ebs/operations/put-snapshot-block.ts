@@ -1,0 +1,57 @@
+import { hash, randomUUID } from 'node:crypto';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { BLOCK_SIZE } from '../../../../keys/volume-host/layout.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { snapshotTable, writerOf } from '../../ec2/index.ts';
+import { hostFailure, invalid } from '../errors.ts';
+import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
+import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
+
+/** The writers of one block on this node take turns, so that their commits rarely conflict. */
+const writers = new TaskQueue();
+
+/** EBS direct APIs reference, "PutSnapshotBlock". */
+export const putSnapshotBlock = operation('PutSnapshotBlock', {
+  on: onSnapshot('uploading'),
+  accepts: 'all',
+  audit: ['SnapshotId', 'BlockIndex', 'DataLength', 'Progress'],
+  readOnly: false,
+  async run(
+    { SnapshotId: id, BlockIndex: index, BlockData: data, DataLength, Checksum, ChecksumAlgorithm },
+    call,
+    found,
+    ec2,
+  ) {
+    requireIndex(found.value, index);
+    if (DataLength !== BLOCK_SIZE || data.length !== BLOCK_SIZE)
+      throw invalid('INVALID_BLOCK', `A block must have ${BLOCK_SIZE} bytes.`);
+    // SDKs sign this header instead of the body.
+    if (hash('sha256', data, 'base64') !== Checksum)
+      throw invalid('INVALID_BLOCK', 'The checksum is not the SHA-256 of the block.');
+    const rowId = blockRowId(found.id, index);
+    const writer = await writerOf(ec2, found.value.account);
+    const write = async (key: Uint8Array | undefined) => {
+      const { rows, volumeHost, peers } = ec2;
+      // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other content.
+      const begun = { salt: randomUUID(), time: call.time };
+      const before = await rows.get(blockTable, rowId);
+      await rows.commit(joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)));
+      const findOwn = async () => {
+        await peers?.catchUp();
+        const row = await rows.get(blockTable, rowId);
+        return row?.value.salt === begun.salt ? row : undefined;
+      };
+      // The writer that changed the row last wins. One that it has overtaken counts as written and overwritten.
+      const block = { id, index, key, data, writer, sequence: (before?.version ?? 0) + 1 };
+      await volumeHost
+        .callIf(async () => (await findOwn()) !== undefined, 'writeBlock', block)
+        .catch(hostFailure(id));
+      const own = await findOwn();
+      const written = { ...begun, checksum: maskChecksum(key, begun.salt, Checksum) };
+      return own ? blockTable.update(own, written) : {};
+    };
+    const change = await writers.run(() => withDataKey(ec2, call, found.value, write), rowId);
+    await call.commit(joinChanges(snapshotTable.expect(found), change));
+    return { Checksum, ChecksumAlgorithm };
+  },
+});

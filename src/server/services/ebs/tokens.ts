@@ -1,0 +1,40 @@
+/** Block tokens and page tokens. They catch a client's mistakes, and give no access: every call is authorised. */
+
+import type { ListSnapshotBlocksRequest } from '../../../base/aws/shapes/ebs.ts';
+import { DAY_MS } from '../../../base/clock.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import { MAX_PAGE } from '../../../keys/volume-host/messages.ts';
+import type { SnapshotRecord } from '../ec2/index.ts';
+import { invalid } from './errors.ts';
+
+const LIFETIME_MS = 7 * DAY_MS;
+const MAX_INDEX = 2 ** 31 - 1;
+
+export const blockToken = (id: string, index: number, now: number): string =>
+  btoa(`${id} ${index} ${now + LIFETIME_MS}`);
+
+/** Returns the block index in a token, or undefined if the token is of another snapshot or has expired. */
+export function indexInToken(token: string, id: string, now: number): number | undefined {
+  const [named, index = '', expiry] = Buffer.from(token, 'base64').toString().split(' ');
+  return named === id && /^[0-9]{1,9}$/.test(index) && Number(expiry) > now ? Number(index) : undefined;
+}
+
+/** Returns the range that a listing asks for. As on AWS, a page token overrides the starting index. */
+export function rangeOf(
+  { NextToken, StartingBlockIndex = 0, MaxResults = MAX_PAGE }: Omit<ListSnapshotBlocksRequest, 'SnapshotId'>,
+  id: string,
+  now: number,
+) {
+  const from =
+    NextToken === undefined ? Math.min(StartingBlockIndex, MAX_INDEX) : indexInToken(NextToken, id, now);
+  if (from === undefined) throw invalid('INVALID_PAGE_TOKEN', 'The page token is invalid or has expired.');
+  return { from, limit: MaxResults };
+}
+
+/** Returns the members that both listings have. */
+export const pageOf = ({ id, size }: SnapshotRecord, next: number | undefined, now: number) => ({
+  BlockSize: BLOCK_SIZE,
+  VolumeSize: size,
+  ExpiryTime: now + LIFETIME_MS,
+  NextToken: next === undefined ? undefined : blockToken(id, next, now),
+});

@@ -1,0 +1,82 @@
+/** The blocks that were written to a pending snapshot, and the timer that ends an upload. */
+
+import { deriveBlocks } from '../../../base/crypto/kdf.ts';
+import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable, joinChanges } from '../../platform/database/table.ts';
+import { handlersOf, schedulerOf } from '../../platform/service/jobs.ts';
+import { release, snapshotTable } from '../ec2/index.ts';
+
+/** Ids are those of `blockRowId`. docs/internals/formats/volume-capture.md describes the checksum. */
+export const blockTable = defineTable<{
+  /** It is absent from before the block is written until the write is durable. */
+  readonly checksum?: string;
+  readonly salt: string;
+  readonly time: number;
+}>({
+  name: 'snapshot-block',
+  sinceSchema: 9,
+  secret: 'none',
+  // A restore fails every unfinished upload.
+  backup: 'never',
+  isDeciding: false,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+export const blockRowId = (snapshotRow: string, index: number): string =>
+  `${snapshotRow}/${String(index).padStart(9, '0')}`;
+
+export const blocksOf = (rows: Rows, snapshotRow: string) => scanAll(rows, blockTable, `${snapshotRow}/`);
+
+/** Encrypts or decrypts a checksum in base64, which would confirm a guess of the plaintext. A salt MUST NOT be reused. */
+export function maskChecksum(key: Uint8Array | undefined, salt: string, checksum: string): string {
+  if (key === undefined) return checksum;
+  const mask = deriveBlocks(key, 'lockholm/snapshot-checksum/1', Buffer.from(salt), 1);
+  return Buffer.from(Buffer.from(checksum, 'base64').map((byte, i) => byte ^ mask.readUInt8(i))).toString(
+    'base64',
+  );
+}
+
+type Upload = AccountRegion & { readonly id: string };
+type Jobs = { readonly 'snapshot-upload': Upload };
+
+/** Schedules the job that fails an idle upload, and deletes the block rows of one that has ended. */
+export const watchUpload = ({ account, region, id }: Upload, due: number): RowsChange =>
+  schedulerOf<Jobs>()('snapshot-upload', id, { account, region, id }, due);
+
+export const uploadJobs = ({ rows }: { readonly rows: Rows }) =>
+  handlersOf<Jobs>({
+    'snapshot-upload': { destructive: true, run: (upload, { now }) => endUpload(rows, upload, now) },
+  });
+
+async function endUpload(rows: Rows, upload: Upload, now: number): Promise<void> {
+  const rowId = accountRegionPrefix(upload) + upload.id;
+  const found = await rows.get(snapshotTable, rowId);
+  if (found?.value.state === 'pending' && found.value.upload) {
+    let last = found.value.created;
+    for await (const { value } of blocksOf(rows, rowId)) last = Math.max(last, value.time);
+    const due = last + found.value.upload.timeoutMs;
+    if (due > now) return rows.commit(watchUpload(upload, due));
+    const failed = {
+      ...found.value,
+      state: 'error',
+      stateMessage: 'The upload was not completed within its timeout.',
+    } as const;
+    await rows.commit(
+      joinChanges(
+        snapshotTable.update(found, failed),
+        release(upload, { images: [upload.id], grants: [] }, now),
+      ),
+    );
+  }
+  for (;;) {
+    const page = await rows.scan(blockTable, `${rowId}/`, { limit: 500 });
+    if (page.length === 0) return;
+    await rows.commit(joinChanges(page.map(blockTable.delete)));
+  }
+}

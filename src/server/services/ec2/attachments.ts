@@ -1,0 +1,287 @@
+/**
+ * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
+ * after its export has ended.
+ */
+
+import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { exponentialBackoff } from '../../../base/scheduling/retry.ts';
+import { VolumeError } from '../../../keys/volume-host/errors.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Term } from '../../platform/database/leader.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
+import { findHost, isGivenUp } from './host-record.ts';
+import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
+import { openKey, retireGrants } from './keys.ts';
+import { arnOf, findVolume } from './resources.ts';
+import {
+  type Attachment,
+  deviceRowId,
+  deviceTable,
+  GIB,
+  slotTable,
+  type VolumeRecord,
+  volumeTable,
+} from './tables.ts';
+import { writerOf } from './writers.ts';
+
+export const SALT_SIZE = 32;
+/** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
+const MAX_ATTACHMENTS = 128;
+const RETRY_MS = 1000;
+const pauseAfter = exponentialBackoff(RETRY_MS, 60_000);
+
+export class Attachments {
+  readonly #platform: Platform;
+  readonly #failures = new Map<string, string>();
+  /** The slot of each AttachVolume that is running. */
+  readonly #reserved = new Set<string>();
+  /** The requests for exports that the host has not answered yet. */
+  readonly #exporting = new Set<Promise<unknown>>();
+  #isPaused = false;
+  #incompleteRuns = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #term: Term | undefined;
+
+  constructor(platform: Platform) {
+    this.#platform = platform;
+  }
+
+  /** The reason why each attached volume could not be exported again, by volume id. */
+  get failures(): ReadonlyMap<string, string> {
+    return this.#failures;
+  }
+
+  /** Returns a test of whether a volume cannot be served. Only the leader knows its failures, so a node asks the host. */
+  async findImpaired(): Promise<(volume: VolumeRecord) => boolean> {
+    const { volumeHost, peers } = this.#platform;
+    if (peers === undefined) return ({ id }) => this.#failures.has(id);
+    const status = await volumeHost.call('status', {}).catch(() => undefined);
+    const exported = new Set(status?.attachments.map(({ attachment }) => attachment));
+    return ({ attachment }) =>
+      status === undefined || (attachment?.state === 'attached' && !exported.has(attachment.id));
+  }
+
+  /** Reconciles during a term. Returns a function that stops that. */
+  lead(term: Term): () => void {
+    this.#term = term;
+    void this.reconcile();
+    return () => {
+      this.#term = undefined;
+      this.#failures.clear();
+      clearTimeout(this.#timer);
+    };
+  }
+
+  /** Makes this node export nothing until `resume`. Resolves when none of its requests can still begin an export. */
+  async pause(): Promise<void> {
+    this.#isPaused = true;
+    await Promise.allSettled(this.#exporting);
+  }
+
+  /** Ends all exports, so that no volume changes. Every node MUST have paused. The attachments stay in the rows. */
+  async disconnect(): Promise<void> {
+    const { rows, volumeHost } = this.#platform;
+    const isDue = async (): Promise<boolean> => {
+      await this.#term?.confirm();
+      return this.#isPaused;
+    };
+    if ((await rows.count(deviceTable, '')) > 0) await volumeHost.callIf(isDue, 'disconnect', {});
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    void this.reconcile();
+  }
+
+  /**
+   * Rejects if the account cannot have another attachment. Commit a row for the slot with the attachment, and then
+   * dispose of the result. Two nodes that chose the same slot conflict, so the limit holds across nodes.
+   */
+  async reserve(account: string): Promise<Disposable & { readonly slot: string }> {
+    const { rows } = this.#platform;
+    const slots = await rows.scan(slotTable, `${account}/`, { limit: MAX_ATTACHMENTS });
+    const used = new Set(slots.map(({ id }) => id)).union(this.#reserved);
+    const free = Array.from({ length: MAX_ATTACHMENTS }, (_, index) => `${account}/${index}`).filter(
+      (slot) => !used.has(slot),
+    );
+    const slot = free[takeRandom(2).readUInt16BE() % free.length];
+    if (slot === undefined)
+      throw new ServiceError(
+        'AttachmentLimitExceeded',
+        `An account can have ${MAX_ATTACHMENTS} attached volumes.`,
+      );
+    this.#reserved.add(slot);
+    return { slot, [Symbol.dispose]: () => void this.#reserved.delete(slot) };
+  }
+
+  /**
+   * Exports a committed attachment, unless it is exported already. Returns its address. With `term`, it rejects once
+   * another node leads.
+   */
+  async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
+    const { rows, volumeHost, peers } = this.#platform;
+    const { id } = volume;
+    const writer = await writerOf(this.#platform, volume.account);
+    const secret = key ?? (await this.#secretOf(attachment));
+    const numbers = validKeys(attachment);
+    using erasing = new DisposableStack();
+    const holders = numbers.map((number) => ({
+      identity: identityOf(attachment, number),
+      psk: erasing.adopt(presharedKeyOf(secret, attachment, number), (psk) => psk.fill(0)),
+    }));
+    const findCurrent = async (): Promise<Attachment | undefined> => {
+      await term?.confirm();
+      await peers?.catchUp();
+      const current = (await findVolume(rows, volume, id))?.value.attachment;
+      return current?.id === attachment.id && current.state === 'attached' ? current : undefined;
+    };
+    const isDue = async (): Promise<boolean> => {
+      const current = await findCurrent();
+      if (current?.revoked?.some((number) => numbers.includes(number)))
+        throw new VolumeError('unavailable', 'a connection key was revoked meanwhile');
+      return current !== undefined;
+    };
+    // Without its source, the copy of a former leader cannot refill blocks that the client has trimmed.
+    if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
+    // A host that has restarted does not know which attachments have ended, or which keys were revoked.
+    const address = await this.#unlessPaused(() =>
+      volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders, writer }),
+    );
+    if (address === undefined || !(await findCurrent())) {
+      await volumeHost.call('detach', { attachment: attachment.id });
+      throw new VolumeError('state', 'the attachment has ended');
+    }
+    this.#failures.delete(id);
+    return address;
+  }
+
+  /** Returns one pre-shared key of an attachment. */
+  async presharedKey(attachment: Attachment, number: number, key: Uint8Array | undefined): Promise<Buffer> {
+    return presharedKeyOf(key ?? (await this.#secretOf(attachment)), attachment, number);
+  }
+
+  async #unlessPaused<T>(request: () => Promise<T>): Promise<T> {
+    if (this.#isPaused) throw new VolumeError('unavailable', 'the server is stopping or handed over');
+    const running = request();
+    this.#exporting.add(running);
+    return running.finally(() => this.#exporting.delete(running));
+  }
+
+  /**
+   * Replaces the data key of an unencrypted volume, so that a copy of the database does not open the live volume. No
+   * table has this name, so the MAC is stored nowhere.
+   */
+  async #secretOf({ id }: Attachment): Promise<Uint8Array> {
+    const rows = [{ table: 'attachment-secret', id, version: 1, content: new Uint8Array() }];
+    return assertDefined((await this.#platform.engine.call('authenticateRows', { rows })).macs[0], 'MAC');
+  }
+
+  /** Commits a change and completes it. If that fails or the server stops, a job completes it and reports errors. */
+  async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
+    await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS)));
+    await this.settle(volume).catch(() => undefined);
+  }
+
+  /** Completes the growth, revocation or detachment that a volume's row records. */
+  settle(name: Named): Promise<void> {
+    const { rows, volumeHost, clock } = this.#platform;
+    return retryConflicts(async () => {
+      const found = await findVolume(rows, name, name.id);
+      if (found === undefined) return;
+      const { attachment, ...detached } = found.value;
+      const { id, size, modification } = detached;
+      if (attachment?.state === 'detaching') {
+        // A host that was given up cannot confirm this, and its replacement never had the attachment.
+        if (!isGivenUp(await findHost(rows))) await volumeHost.call('detach', { attachment: attachment.id });
+        await retireGrants(this.#platform, attachment.grants);
+        const device = await rows.get(deviceTable, deviceRowId(name, attachment));
+        const slot = await rows.get(slotTable, attachment.slot);
+        await rows.commit(
+          joinChanges(
+            volumeTable.update(found, detached),
+            device ? deviceTable.delete(device) : {},
+            slot ? slotTable.delete(slot) : {},
+          ),
+        );
+        this.#failures.delete(id);
+        await this.settle(name);
+      } else if (attachment?.revoking?.length) {
+        for (const number of attachment.revoking)
+          await volumeHost.call('revoke', { identity: identityOf(attachment, number) });
+        await rows.commit(
+          volumeTable.update(found, { ...found.value, attachment: { ...attachment, revoking: [] } }),
+        );
+        await this.settle(name);
+      } else if (modification && modification.ended === undefined && detached.state === 'ready') {
+        await volumeHost.call('grow', { id, size: size * GIB });
+        await rows.commit(
+          volumeTable.update(found, {
+            ...found.value,
+            modification: { ...modification, ended: clock.now() },
+          }),
+        );
+      }
+    });
+  }
+
+  /** Exports the attachments that the host lacks, and ends those that no row has. It retries until all are exported.
+   * On a node that does not lead, it does nothing. */
+  readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
+    clearTimeout(this.#timer);
+    const term = this.#term;
+    if (term === undefined || this.#isPaused) return;
+    const isComplete = await term
+      .run(() => this.#compare(term))
+      .catch((error: unknown) => {
+        if (!term.signal.aborted) this.#platform.log.warn('attached volumes could not be checked', { error });
+        return false;
+      });
+    this.#incompleteRuns = isComplete ? 0 : this.#incompleteRuns + 1;
+    if (!isComplete) this.#timer = setTimeout(this.reconcile, pauseAfter(this.#incompleteRuns)).unref();
+  });
+
+  async #compare(term: Term): Promise<boolean> {
+    const { rows, volumeHost, peers } = this.#platform;
+    if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
+    // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a stale export.
+    const unclaimed = new Set(
+      (await volumeHost.call('status', {})).attachments.map(({ attachment }) => attachment),
+    );
+    await peers?.catchUp();
+    const missing = new Set<string>();
+    for await (const { value } of scanAll(rows, volumeTable, '')) {
+      if (value.attachment?.state !== 'attached') continue;
+      // A rotation of the seal changes the pre-shared keys of an unencrypted volume, and the host outlasts it.
+      if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
+      missing.add(value.id);
+      await this.#reattach(value, value.attachment, term);
+    }
+    for (const attachment of unclaimed) await volumeHost.call('detach', { attachment });
+    for (const id of this.#failures.keys()) if (!missing.has(id)) this.#failures.delete(id);
+    return this.#failures.size === 0;
+  }
+
+  async #reattach(volume: VolumeRecord, attachment: Attachment, term: Term): Promise<void> {
+    const { backup, log } = this.#platform;
+    try {
+      if (backup.isSuspended(volume.account)) throw new Error('The account is suspended.');
+      if (volume.state !== 'ready') throw new Error('The volume has no content.');
+      using key = await openKey(this.#platform, volume.dataKey, arnOf(volume));
+      await this.serve(volume, attachment, key.bytes, term);
+    } catch (error) {
+      const reason = messageOf(error);
+      if (this.#failures.get(volume.id) !== reason)
+        log.warn('an attached volume cannot be served', { volume: arnOf(volume), reason });
+      this.#failures.set(volume.id, reason);
+    }
+  }
+}

@@ -1,0 +1,100 @@
+/** Ensures that each image and grant belongs to a row or to a job that removes it: docs/internals/decisions/volumes.md. */
+import type { Caller } from '../../../base/aws/call.ts';
+import { type AccountRegion, assertDefined } from '../../../base/ids.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { jobTable } from '../../platform/jobs/job-record.ts';
+import { schedulerOf } from '../../platform/service/jobs.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { createGrant } from './keys.ts';
+import type { Grant, ImageKey, ImageRecord } from './tables.ts';
+
+export interface Holdings {
+  readonly images: readonly string[];
+  readonly grants: readonly Grant[];
+}
+export interface Named extends AccountRegion {
+  readonly id: string;
+}
+export interface VolumeJobs {
+  'release-images': AccountRegion & Holdings;
+  'settle-volume': Named;
+  'forget-volume-request': Named;
+  'copy-image': Named;
+  'check-image': Named;
+}
+
+const schedule = schedulerOf<VolumeJobs>();
+/** A call that takes longer than this fails. */
+const UNDO_AFTER_MS = 15 * 60_000;
+
+export const scheduleFor = (
+  kind: Exclude<keyof VolumeJobs, 'release-images'>,
+  { account, region, id }: Named,
+  due: number,
+): RowsChange => schedule(kind, id, { account, region, id }, due);
+
+/** Returns the change that schedules the removal of images and grants. */
+export const release = ({ account, region }: AccountRegion, holdings: Holdings, due: number): RowsChange =>
+  schedule('release-images', holdings.images[0] ?? account, { account, region, ...holdings }, due);
+
+export const sourceImageOf = (id: string): string => `source-${id}`;
+export const holdingsOf = ({ id, copy }: ImageRecord): Holdings => ({
+  images: copy ? [id, sourceImageOf(id)] : [id],
+  grants: copy?.grants ?? [],
+});
+
+/** Removes what a call has created outside the database, unless the call commits `cancel` with its rows. */
+export class Undo implements AsyncDisposable {
+  readonly #platform: Platform;
+  readonly #scope: AccountRegion;
+  readonly #jobs: { readonly id: string; readonly holdings: Holdings; readonly cancel: RowsChange }[] = [];
+
+  constructor(platform: Platform, scope: AccountRegion) {
+    this.#platform = platform;
+    this.#scope = scope;
+  }
+
+  /** This change conflicts if a removal has begun. */
+  get cancel(): RowsChange {
+    return joinChanges(this.#jobs.map(({ cancel }) => cancel));
+  }
+
+  /** Call it before the images are created. */
+  addImages(...images: readonly string[]): Promise<void> {
+    return this.#add({ images, grants: [] });
+  }
+
+  /** Creates a grant for each key that is present. */
+  createGrants(caller: Caller, ...keys: readonly (ImageKey | undefined)[]): Promise<Grant[]> {
+    return Array.fromAsync(
+      keys.filter((key) => key !== undefined),
+      async (key) => {
+        const grant = await createGrant(this.#platform, caller, key);
+        await this.#add({ images: [], grants: [grant] });
+        return grant;
+      },
+    );
+  }
+
+  async #add(holdings: Holdings): Promise<void> {
+    const { rows, clock } = this.#platform;
+    const change = release(this.#scope, holdings, clock.now() + UNDO_AFTER_MS);
+    const id = assertDefined(change.put?.[0]?.id, 'job id');
+    await rows.commit(change);
+    const job = await rows.get(jobTable, id);
+    if (job?.version !== 1) throw new Error('the clock jumped during the call');
+    this.#jobs.push({ id, holdings, cancel: jobTable.delete(job) });
+  }
+
+  /** Brings forward the jobs that were not cancelled. If that fails, they still run at their first due time. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { rows, clock } = this.#platform;
+    await Promise.allSettled(
+      this.#jobs.map(async ({ id, holdings, cancel }) => {
+        if (await rows.get(jobTable, id))
+          await rows.commit(joinChanges(cancel, release(this.#scope, holdings, clock.now())));
+      }),
+    );
+  }
+}

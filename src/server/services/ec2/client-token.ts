@@ -1,0 +1,37 @@
+/** Makes CreateVolume and StartSnapshot idempotent for a day (EC2 developer guide, "Ensuring idempotency"). */
+import { hash } from 'node:crypto';
+import { DAY_MS } from '../../../base/clock.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { scheduleFor } from './cleanup.ts';
+import { rowId } from './resources.ts';
+import { requestTable } from './tables.ts';
+
+/**
+ * Returns the id that an `earlier` call with this token created, or else the `change` that MUST be committed with the
+ * new resource `id`. Rejects with the code `mismatch` if the earlier call had other parameters.
+ */
+export async function claimToken(
+  rows: Rows,
+  call: ServiceCall,
+  input: { readonly ClientToken?: string | undefined },
+  id: string,
+  mismatch: string,
+): Promise<{ readonly earlier?: string; readonly change: RowsChange }> {
+  if (!input.ClientToken) return { change: {} };
+  const { account, region, operation, time } = call;
+  const token = hash('sha256', `${operation} ${input.ClientToken}`);
+  const inputHash = hash('sha256', JSON.stringify(input));
+  const found = (await rows.get(requestTable, rowId(call, token)))?.value;
+  if (found === undefined)
+    return {
+      change: joinChanges(
+        requestTable.insert(rowId(call, token), { volumeId: id, inputHash }),
+        scheduleFor('forget-volume-request', { account, region, id: token }, time + DAY_MS),
+      ),
+    };
+  if (found.inputHash === inputHash) return { earlier: found.volumeId, change: {} };
+  throw new ServiceError(mismatch, 'The client token was already used with other parameters.');
+}

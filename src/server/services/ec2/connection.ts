@@ -1,0 +1,110 @@
+/** GetVolumeConnection and RevokeVolumeConnection, which are operations of the `lockholm` service. */
+
+import type * as model from '../../../base/aws/shapes/lockholm.ts';
+import { accessDenied, ServiceError } from '../../../base/errors.ts';
+import { VolumeError } from '../../../keys/volume-host/errors.ts';
+import { principalArnOf } from '../../platform/auth/principal-of.ts';
+import type { Stored } from '../../platform/database/rows-contract.ts';
+import { operationsOf, type Resolver } from '../../platform/service/operation.ts';
+import type { Ec2 } from './ec2.ts';
+import { incorrectState, rethrowForClient } from './errors.ts';
+import { holdersOf, identityOf, keyNumberOf } from './key-holders.ts';
+import { openKey, requireRightToGrant } from './keys.ts';
+import { recordRead } from './provenance.ts';
+import { arnOf, findVolume, volumeResource } from './resources.ts';
+import { onAttachment, volumeTarget } from './rules/targets.ts';
+import { type VolumeRecord, volumeTable } from './tables.ts';
+
+const MAX_KEYS = 100;
+const operation = operationsOf<typeof model, { readonly ec2: Ec2 }>();
+
+const notAttached = (id: string) =>
+  incorrectState(`Volume '${id}' is not attached. Attach it first, with aws ec2 attach-volume.`);
+
+type OnVolume = Resolver<{ readonly VolumeId: string }, Stored<VolumeRecord>, { readonly ec2: Ec2 }>;
+
+const onVolume: OnVolume = async ({ VolumeId }, call, { ec2 }, action) => {
+  const found = await findVolume(ec2.rows, call, VolumeId);
+  return {
+    resolved: () => volumeResource.require(found, VolumeId),
+    targets: [volumeTarget(action, call, VolumeId, found?.value)],
+  };
+};
+
+/** The operation's own action is authorised against the volume alone, which is the first target of attaching. */
+const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
+  const { resolved, targets } = await onAttachment(input, call, ec2, 'ec2:AttachVolume');
+  return { resolved, targets: [...targets.slice(0, 1).map((volume) => ({ ...volume, action })), ...targets] };
+};
+
+/**
+ * The pre-shared key gives access to the plaintext of a volume that another machine may be using. So the caller needs
+ * this action as well as every permission that attaching needs.
+ */
+export const getVolumeConnection = operation('GetVolumeConnection', {
+  on: onConnection,
+  accepts: 'all',
+  audit: ['VolumeId'],
+  readOnly: false,
+  async run(_input, call, found, { ec2 }) {
+    const { id, attachment: before, dataKey } = found.value;
+    if (before?.state !== 'attached') throw notAttached(id);
+    // A federated user chooses its own name, so its key could not be traced to the user behind it.
+    if (call.caller.type === 'FederatedUser')
+      throw accessDenied('A federated user cannot hold the key of a volume. Call as a user or a role.');
+    if (dataKey) await requireRightToGrant(ec2, call.caller, dataKey);
+    const holder = principalArnOf(call.caller);
+    const number = keyNumberOf(before, holder) ?? before.keyHolders.length;
+    if (number >= MAX_KEYS)
+      throw new ServiceError(
+        'LimitExceededException',
+        `This attachment has had ${MAX_KEYS} connection keys. Detach the volume and attach it again.`,
+      );
+    const isNew = number === before.keyHolders.length;
+    const attachment = isNew ? { ...before, keyHolders: [...before.keyHolders, holder] } : before;
+    using key = await openKey(ec2, dataKey, arnOf(found.value));
+    // Concurrent callers export the same new key, but only the one whose commit succeeds receives it.
+    const { host, port } = await ec2.attachments
+      .serve(found.value, attachment, key.bytes)
+      .catch((error: unknown) => {
+        if (error instanceof VolumeError && error.code === 'state') throw notAttached(id);
+        return rethrowForClient(error);
+      });
+    const psk = await ec2.attachments.presharedKey(attachment, number, key.bytes);
+    recordRead(call, found.value);
+    await call.commit(volumeTable.update(found, { ...found.value, attachment }));
+    return {
+      Host: host === '0.0.0.0' || host === '::' ? ec2.volumeHost.machine : host,
+      Port: port,
+      ExportName: id,
+      Identity: identityOf(attachment, number),
+      PreSharedKey: psk.toString('hex'),
+    };
+  },
+});
+
+/** Ends the key and the connections of one holder. A job completes that if the volume host cannot be reached. */
+export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
+  on: onVolume,
+  accepts: 'all',
+  audit: ['VolumeId', 'Principal'],
+  readOnly: false,
+  async run({ Principal }, call, found, { ec2 }) {
+    const { id, attachment } = found.value;
+    if (attachment?.state !== 'attached') throw notAttached(id);
+    const number = keyNumberOf(attachment, Principal);
+    if (number === undefined)
+      throw new ServiceError(
+        'NotFoundException',
+        `${Principal} has no key to revoke. The holders are: ${holdersOf(attachment).join(', ') || 'none'}.`,
+      );
+    const { revoked = [], revoking = [] } = attachment;
+    const volume = {
+      ...found.value,
+      attachment: { ...attachment, revoked: [...revoked, number], revoking: [...revoking, number] },
+    };
+    await ec2.attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
+    const settled = (await findVolume(ec2.rows, call, id))?.value.attachment;
+    return { Pending: settled?.revoking?.includes(number) ?? false };
+  },
+});

@@ -1,0 +1,64 @@
+/** Produces a volume or snapshot under a legal order, as a raw disk image. */
+import { randomUUID } from 'node:crypto';
+import { DAY_MS } from '../../../base/clock.ts';
+import { validationError } from '../../../base/errors.ts';
+import { VolumeError } from '../../../keys/volume-host/errors.ts';
+import { BLOCK_SIZE, DISCLOSURE_PREFIX } from '../../../keys/volume-host/layout.ts';
+import { MAX_PAGE } from '../../../keys/volume-host/messages.ts';
+import { type Disclosure, ItemGone } from '../../platform/service/disclosure.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { release } from './cleanup.ts';
+import { contextOf } from './keys.ts';
+import { GIB, type ImageRecord } from './tables.ts';
+
+export const disclosure: Disclosure<ImageRecord, Platform> = {
+  *items({ value: { id, size, state, dataKey: key } }) {
+    if (state !== 'ready')
+      throw validationError(`${id} is in the state ${state}, so it has no content to list.`);
+    yield {
+      name: '',
+      version: id,
+      size: size * GIB,
+      protection: key ? { by: 'kms', keyArn: key.keyArn, materialId: key.materialId } : { by: 'service' },
+    };
+  },
+  async *read({ value }, { size }, { dataKeys, call, skipsHoles }, { volumeHost, rows, clock }) {
+    const { dataKey } = value;
+    const key =
+      dataKey &&
+      (await dataKeys.unwrap(
+        call,
+        dataKey.keyArn,
+        Buffer.from(dataKey.wrapped, 'base64'),
+        contextOf(dataKey),
+      ));
+    // A clone shows one moment of a volume that is in use. The job, which tenants cannot see, removes it after a crash.
+    const id = DISCLOSURE_PREFIX + randomUUID();
+    try {
+      await rows.commit(release(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));
+      await volumeHost
+        .call('clone', { id, source: value.id, frozen: true, size: undefined })
+        .catch((error) => {
+          throw error instanceof VolumeError && error.code === 'not-found' ? new ItemGone() : error;
+        });
+      for await (const index of skipsHoles ? mappedBlocks(volumeHost, id) : allBlocks(size))
+        yield (await volumeHost.call('readBlock', { id, index, key })).data;
+    } finally {
+      key?.fill(0);
+      await volumeHost.call('remove', { id });
+    }
+  },
+};
+
+function* allBlocks(size: number): Generator<number> {
+  for (let index = 0; index < size / BLOCK_SIZE; index++) yield index;
+}
+
+async function* mappedBlocks(host: Platform['volumeHost'], id: string): AsyncGenerator<number> {
+  for (let from = 0; ; ) {
+    const { blocks, next } = await host.call('listBlocks', { id, from, limit: MAX_PAGE });
+    yield* blocks.map(({ index }) => index);
+    if (next === undefined) return;
+    from = next;
+  }
+}

@@ -1,0 +1,27 @@
+/** What the operations of EC2 receive, and how they are defined. */
+
+import type * as model from '../../../base/aws/shapes/ec2.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import type { Attachments } from './attachments.ts';
+import { rethrowForClient } from './errors.ts';
+
+export interface Ec2 extends Platform {
+  readonly attachments: Attachments;
+}
+
+const define = operationsOf<typeof model, Ec2>();
+
+/** Defines an operation. With DryRun, it ends once it has been authorised. */
+export const operation: typeof define = (name, row) => {
+  const defined = define(name, {
+    ...row,
+    run(input, ...rest) {
+      if ((input as { readonly DryRun?: boolean }).DryRun)
+        throw new ServiceError('DryRunOperation', 'Request would have succeeded, but DryRun flag is set.');
+      return Promise.try(() => row.run(input, ...rest)).catch(rethrowForClient);
+    },
+  });
+  return { ...defined, accepts: defined.accepts === 'all' ? 'all' : [...defined.accepts, 'DryRun'] };
+};

@@ -1,0 +1,28 @@
+/** EC2 API reference, "Error codes". */
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { VolumeError } from '../../../keys/volume-host/errors.ts';
+
+export const invalidValue = (message: string) => new ServiceError('InvalidParameterValue', message);
+export const invalidCombination = (message: string) =>
+  new ServiceError('InvalidParameterCombination', message);
+export const incorrectState = (message: string) => new ServiceError('IncorrectState', message);
+export const missingParameter = (name: string) =>
+  new ServiceError('MissingParameter', `The request must contain the parameter ${name}`);
+export const unsupported = (what: string) =>
+  new ServiceError('UnsupportedOperation', `${what} is not supported.`);
+
+/** Rethrows an error. Those of the volume host that a client can act on get EC2's codes. */
+export function rethrowForClient(error: unknown): never {
+  const code = error instanceof VolumeError ? error.code : undefined;
+  if (code === 'over-share') throw new ServiceError('ResourceLimitExceeded', messageOf(error));
+  if (code === 'full')
+    throw new ServiceError('InsufficientVolumeCapacity', "The server's disk is full.", 'server', error);
+  if (code === 'unavailable')
+    throw new ServiceError(
+      'Unavailable',
+      'Volumes are not available now. Retry the request.',
+      'server',
+      error,
+    );
+  throw error;
+}

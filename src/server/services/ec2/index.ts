@@ -1,0 +1,105 @@
+/** The volumes and snapshots of Amazon EC2. */
+
+import * as model from '../../../base/aws/shapes/ec2.ts';
+import { ec2Query } from '../../platform/api/aws-query/ec2.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { Attachments } from './attachments.ts';
+import { holdingsOf, release } from './cleanup.ts';
+import type { Ec2 } from './ec2.ts';
+import { effects } from './effects.ts';
+import { unsupported } from './errors.ts';
+import { volumeJobs } from './jobs.ts';
+import * as operations from './operations/index.ts';
+import { ec2Problems } from './problems.ts';
+import { snapshotResource, volumeResource } from './resources.ts';
+import {
+  defaultsTable,
+  deviceTable,
+  type ImageRecord,
+  requestTable,
+  shareTable,
+  slotTable,
+  snapshotTable,
+  volumeTable,
+} from './tables.ts';
+import { startExchange } from './writers.ts';
+
+async function start(platform: Platform): Promise<Ec2> {
+  const attachments = new Attachments(platform);
+  platform.volumeHost.onConnected(() => void attachments.reconcile());
+  platform.whileLeading((term) => attachments.lead(term));
+  startExchange(platform);
+  return { ...platform, attachments };
+}
+
+export const ec2Service = defineService({
+  name: 'ec2',
+  actionPrefix: 'ec2',
+  model,
+  start,
+  protocols: [{ own: (service, signatures) => ec2Query(service, signatures, model.metadata.xmlNamespace) }],
+  signatures: 'standard',
+  errors: {
+    quota: 'ResourceLimitExceeded',
+    internal: 'InternalError',
+    unavailable: 'Unavailable',
+    unsupported,
+  },
+  tables: [volumeTable, snapshotTable, shareTable, deviceTable, slotTable, requestTable, defaultsTable],
+  resources: [volumeResource, snapshotResource],
+  operations: Object.values(operations),
+  effects,
+  atLimit: { AttachVolume: 'allowed' },
+  inConsole: 'all',
+  content: {
+    listedFiles: async () => [],
+    free(_table, deleted, { rows, clock, log }) {
+      for (const image of deleted.map(({ value }) => value as ImageRecord))
+        rows
+          .commit(release(image, holdingsOf(image), clock.now()))
+          .catch((error: unknown) => log.warn('an image was not removed', { id: image.id, error }));
+    },
+  },
+  init: 'none',
+  problems: ec2Problems,
+  jobs: volumeJobs,
+  operatorOperations: () => [],
+});
+
+// What other folders may use.
+
+export type { Attachments } from './attachments.ts';
+export { release, scheduleFor, Undo } from './cleanup.ts';
+export { claimToken } from './client-token.ts';
+export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
+export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
+export type { Ec2 } from './ec2.ts';
+export {
+  admitHost,
+  findHost,
+  giveUpHost,
+  hasVolumeHost,
+  isGivenUp,
+  mayReplaceHost,
+  replaceHost,
+  volumeMachines,
+} from './host-record.ts';
+export { holdersOf } from './key-holders.ts';
+export { chooseKey, contextOf, resolveKey } from './keys.ts';
+export { newImage } from './new-image.ts';
+export { recordRead, UNKNOWN_POOL } from './provenance.ts';
+export { findSnapshot, newId, rowId, snapshotResource } from './resources.ts';
+export { validTags, validText } from './rules/tags.ts';
+export { snapshotTarget, withTagging } from './rules/targets.ts';
+export {
+  backedUpPoolTable,
+  defaultsTable,
+  GIB,
+  type Provenance,
+  type SnapshotRecord,
+  snapshotTable,
+} from './tables.ts';
+export { writerOf } from './writers.ts';
+
+export { ec2Problems };

@@ -1,0 +1,124 @@
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { VolumeError } from '../../../keys/volume-host/errors.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { handlersOf } from '../../platform/service/jobs.ts';
+import { isProxyOutage } from '../kms/index.ts';
+import { holdingsOf, type Named, release, scheduleFor, sourceImageOf, type VolumeJobs } from './cleanup.ts';
+import { settleRestoredDisk } from './disks.ts';
+import type { Ec2 } from './ec2.ts';
+import { openKey, retireGrants } from './keys.ts';
+import { arnOf, resourceOf, rowId } from './resources.ts';
+import { type ImageRecord, requestTable } from './tables.ts';
+import { writerOf } from './writers.ts';
+
+/** A copy records its progress this often, and lets other jobs run. */
+const SLICE_MS = 10_000;
+
+/**
+ * No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs. Those that wait
+ * for the volume host are serial, or a tenant's copies could occupy the whole runner and delay the deletion of keys.
+ */
+export const volumeJobs = (ec2: Ec2) =>
+  handlersOf<VolumeJobs>({
+    'release-images': {
+      destructive: false,
+      isSerial: true,
+      async run({ images, grants }) {
+        await retireGrants(ec2, grants);
+        for (const id of images) await ec2.volumeHost.call('remove', { id });
+      },
+    },
+    'settle-volume': { destructive: false, isSerial: true, run: (volume) => ec2.attachments.settle(volume) },
+    'forget-volume-request': {
+      destructive: false,
+      async run(request) {
+        const found = await ec2.rows.get(requestTable, rowId(request, request.id));
+        if (found) await ec2.rows.commit(requestTable.delete(found));
+      },
+    },
+    'copy-image': { destructive: false, isSerial: true, run: (image) => continueCopy(ec2, image) },
+    'check-image': { destructive: false, isSerial: true, run: (image) => checkImage(ec2, image) },
+  });
+
+/** After a restore that kept its host, fails a volume or snapshot that was deleted after the restored time. */
+async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
+  const isMissing = await volumeHost.call('describe', { id: name.id }).then(
+    () => false,
+    (error: VolumeError) =>
+      error.code === 'unavailable' ? Promise.reject(error) : error.code === 'not-found',
+  );
+  if (!isMissing) return;
+  const { table } = resourceOf(name.id);
+  await retryConflicts(async () => {
+    const found = await rows.get(table, rowId(name, name.id));
+    if (found?.value.state === 'ready')
+      await rows.commit(settleRestoredDisk(table.as(), found, true, clock.now()));
+  });
+}
+
+type Outcome = { readonly next: number } | Pick<ImageRecord, 'state' | 'stateMessage'>;
+
+async function continueCopy(ec2: Ec2, name: Named): Promise<void> {
+  const { rows, clock } = ec2;
+  const { table } = resourceOf(name.id);
+  const read = () => rows.get(table, rowId(name, name.id));
+  const before = (await read())?.value;
+  if (before?.copy === undefined) return;
+  const outcome = await copySlice(ec2, before, before.copy).catch(failUnlessTransient);
+  await retryConflicts(async () => {
+    const found = await read();
+    if (found === undefined) return;
+    const { copy, ...image } = found.value;
+    if (copy === undefined) return;
+    if ('next' in outcome)
+      return rows.commit(
+        joinChanges(
+          table.update(found, { ...image, copy: { ...copy, ...outcome } }),
+          scheduleFor('copy-image', name, clock.now()),
+        ),
+      );
+    const unused =
+      outcome.state === 'error'
+        ? holdingsOf(found.value)
+        : { images: [sourceImageOf(name.id)], grants: copy.grants };
+    await rows.commit(
+      joinChanges(table.update(found, { ...image, ...outcome }), release(name, unused, clock.now())),
+    );
+  });
+}
+
+async function copySlice(
+  ec2: Ec2,
+  image: ImageRecord,
+  copy: NonNullable<ImageRecord['copy']>,
+): Promise<Outcome> {
+  const { volumeHost } = ec2;
+  const { id } = image;
+  if ((await volumeHost.call('describe', { id })).frozen) return { state: 'ready' };
+  using sourceKey = await openKey(ec2, copy.sourceKey, arnOf(image));
+  using targetKey = await openKey(ec2, image.dataKey, arnOf(image));
+  const request = {
+    source: sourceImageOf(id),
+    sourceKey: sourceKey.bytes,
+    target: id,
+    targetKey: targetKey.bytes,
+    writer: await writerOf(ec2, image.account),
+  };
+  const end = performance.now() + SLICE_MS;
+  let next: number | undefined = copy.next;
+  while (next !== undefined && performance.now() < end)
+    ({ next } = await volumeHost.call('copyBlocks', { ...request, from: next }));
+  if (next !== undefined) return { next };
+  if (id.startsWith('snap-')) await volumeHost.call('freeze', { id });
+  return { state: 'ready' };
+}
+
+function failUnlessTransient(error: unknown): Outcome {
+  const isFinal =
+    error instanceof ServiceError
+      ? error.fault === 'client' && error.code !== 'ThrottlingException' && !isProxyOutage(error)
+      : error instanceof VolumeError && ['full', 'over-share', 'not-found'].includes(error.code);
+  if (!isFinal) throw error;
+  return { state: 'error', stateMessage: messageOf(error) };
+}

@@ -1,0 +1,32 @@
+/**
+ * The connection keys of an attachment. Each user or role gets a key of its own, so that one can be revoked while the
+ * others stay connected. A key's number is its position in `keyHolders`, and is never used again.
+ */
+
+import { deriveBlocks } from '../../../base/crypto/kdf.ts';
+import type { Attachment } from './tables.ts';
+
+/** Returns the numbers of the keys that are not revoked. */
+export const validKeys = ({ keyHolders, revoked = [] }: Attachment): readonly number[] =>
+  [...keyHolders.keys()].filter((number) => !revoked.includes(number));
+
+/** Returns the number of a principal's valid key. */
+export const keyNumberOf = (attachment: Attachment, arn: string): number | undefined =>
+  validKeys(attachment).find((number) => attachment.keyHolders[number] === arn);
+
+/** Returns the ARNs of all whose key may work, including those whose revocation the host has not confirmed. */
+export const holdersOf = (attachment: Attachment | undefined): readonly string[] => {
+  if (attachment === undefined) return [];
+  const numbers = [...validKeys(attachment), ...(attachment.revoking ?? [])];
+  return [...new Set(attachment.keyHolders.filter((_, number) => numbers.includes(number)))];
+};
+
+/** Returns the name under which the holder of a key connects in TLS. */
+export const identityOf = ({ id }: Attachment, number: number): string => `${id}-${number}`;
+
+/** Derives a pre-shared key from the data key, or from the secret that replaces it. The caller erases the result. */
+export function presharedKeyOf(secret: Uint8Array, attachment: Attachment, number: number): Buffer {
+  const salt = Buffer.from(attachment.salt, 'base64');
+  const context = Buffer.concat([salt, Buffer.from(identityOf(attachment, number))]);
+  return deriveBlocks(secret, 'lockholm/volume-attachment/1', context, 1);
+}

@@ -1,0 +1,127 @@
+/** Creates the content of a new volume, or of a snapshot's copy. */
+
+import { ServiceError } from '../../../base/errors.ts';
+import type { VolumeRequest } from '../../../keys/volume-host/messages.ts';
+import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { scheduleFor, sourceImageOf, type Undo } from './cleanup.ts';
+import type { Ec2 } from './ec2.ts';
+import { incorrectState } from './errors.ts';
+import { inheritKey, newImageKey } from './keys.ts';
+import { descentFrom, recordRead } from './provenance.ts';
+import { resourceOf, rowId } from './resources.ts';
+import { GIB, type ImageRecord, type SnapshotRecord, snapshotTable } from './tables.ts';
+import { writerOf } from './writers.ts';
+
+/** The most volumes, and the most snapshots, of an account in a Region. */
+const MAX_IMAGES = 10_000;
+
+interface ImageRequest extends Pick<ImageRecord, 'id' | 'size' | 'tags'> {
+  readonly keyArn: string | undefined;
+  /** Whether a snapshot stays writable, for PutSnapshotBlock. */
+  readonly isUpload?: boolean;
+  readonly source: Stored<SnapshotRecord> | undefined;
+}
+
+export function requireReady({ id, state }: ImageRecord): void {
+  if (state !== 'ready')
+    throw incorrectState(
+      `'${id}' ${state === 'error' ? "is in the 'error' state" : 'is still being created'}.`,
+    );
+}
+
+export async function requireQuota(
+  { rows }: Pick<Ec2, 'rows'>,
+  call: ServiceCall,
+  id: string,
+): Promise<void> {
+  const { table } = resourceOf(id);
+  if ((await rows.count(table, rowId(call, ''))) >= MAX_IMAGES)
+    throw new ServiceError(
+      'ResourceLimitExceeded',
+      `An account can have ${MAX_IMAGES} ${table.name}s in a Region.`,
+    );
+}
+
+/** Returns the members of the new row, and a change that MUST be committed with it. */
+export async function newImage(
+  ec2: Ec2,
+  call: ServiceCall,
+  undo: Undo,
+  request: ImageRequest,
+): Promise<{ readonly image: ImageRecord; readonly change: RowsChange }> {
+  const { id, size, tags, source } = request;
+  if (source) requireReady(source.value);
+  await requireQuota(ec2, call, id);
+  const content = await createContent(ec2, call, undo, request);
+  if (source) recordRead(call, source.value, content);
+  const image = {
+    account: call.account,
+    region: call.region,
+    id,
+    size,
+    tags,
+    created: call.time,
+    earlier: source ? descentFrom(source.value) : [],
+    ...content,
+  };
+  return {
+    image,
+    change: joinChanges(
+      undo.cancel,
+      source ? snapshotTable.expect(source) : {},
+      image.copy ? scheduleFor('copy-image', image, call.time) : {},
+    ),
+  };
+}
+
+/** Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call runs again. */
+export async function cloneImage(
+  ec2: Ec2,
+  payer: string,
+  source: Stored<ImageRecord>,
+  clone: Omit<VolumeRequest<'clone'>, 'source' | 'writer'>,
+): Promise<void> {
+  const { rows, volumeHost } = ec2;
+  const writer = await writerOf(ec2, payer);
+  try {
+    await volumeHost.call('clone', { ...clone, source: source.value.id, writer });
+  } catch (error) {
+    await rows.commit(resourceOf(source.value.id).table.expect(source));
+    throw error;
+  }
+}
+
+/** Under the source's KMS key, the image shares its data key and blocks. Under another, a job copies them. */
+async function createContent(
+  ec2: Ec2,
+  call: ServiceCall,
+  undo: Undo,
+  { id, size, keyArn, source, isUpload }: ImageRequest,
+): Promise<Pick<ImageRecord, 'pool' | 'state' | 'dataKey' | 'copy'>> {
+  const sourceKey = source?.value.dataKey;
+  if (source && sourceKey?.keyArn === keyArn) {
+    const dataKey = sourceKey && (await inheritKey(ec2, call, sourceKey, id));
+    await undo.addImages(id);
+    await cloneImage(ec2, call.account, source, {
+      id,
+      frozen: id.startsWith('snap-') && !isUpload,
+      size: size * GIB,
+    });
+    return { pool: source.value.pool, state: 'ready', ...(dataKey && { dataKey }) };
+  }
+  const dataKey = keyArn === undefined ? undefined : await newImageKey(ec2, call, keyArn, id);
+  const grants = source ? await undo.createGrants(call.caller, sourceKey, dataKey) : [];
+  await undo.addImages(id, sourceImageOf(id));
+  await ec2.volumeHost.call('create', { id, pool: id, size: size * GIB, encrypted: dataKey !== undefined });
+  const empty = { pool: id, ...(dataKey && { dataKey }) };
+  if (!source) return { ...empty, state: 'ready' };
+  // The job reads a clone, so that the source can be deleted meanwhile.
+  await cloneImage(ec2, call.account, source, {
+    id: sourceImageOf(id),
+    frozen: true,
+    size: undefined,
+  });
+  return { ...empty, state: 'pending', copy: { grants, next: 0, ...(sourceKey && { sourceKey }) } };
+}

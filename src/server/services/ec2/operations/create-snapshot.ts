@@ -1,0 +1,78 @@
+import type { CreateSnapshotRequest } from '../../../../base/aws/shapes/ec2.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { Undo } from '../cleanup.ts';
+import { type Ec2, operation } from '../ec2.ts';
+import { unsupported } from '../errors.ts';
+import { cloneImage, requireQuota, requireReady } from '../new-image.ts';
+import { descentFrom } from '../provenance.ts';
+import { findVolume, newId, rowId, volumeResource } from '../resources.ts';
+import { snapshotOf } from '../responses.ts';
+import { specifiedTags, validText } from '../rules/tags.ts';
+import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
+import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../tables.ts';
+
+/** EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call. */
+export const createSnapshot = operation('CreateSnapshot', {
+  on: plan,
+  accepts: ['VolumeId', 'Description', 'Location', 'TagSpecifications'],
+  audit: ['VolumeId', 'Description', 'TagSpecifications'],
+  readOnly: false,
+  async run({ Description = '', Location }, call, { id, tags, volume }, ec2) {
+    const { account, region, id: volumeId, pool, dataKey } = volume.value;
+    if (Location === 'local') throw unsupported('A snapshot in a Local Zone');
+    const description = validText('The description', Description, 255);
+    requireReady(volume.value);
+    await requireQuota(ec2, call, id);
+    await using undo = new Undo(ec2, call);
+    await undo.addImages(id);
+    await cloneImage(ec2, volume.value.account, volume, { id, frozen: true, size: undefined });
+    // The image is smaller than its row says while the volume grows.
+    const size = (await ec2.volumeHost.call('describe', { id })).size / GIB;
+    const snapshot: SnapshotRecord = {
+      account,
+      region,
+      id,
+      pool,
+      size,
+      created: call.time,
+      earlier: descentFrom(volume.value),
+      tags,
+      ...(dataKey && { dataKey }),
+      state: 'ready',
+      volumeId,
+      description,
+      sharedWith: [],
+    };
+    call.record.responseElements = { snapshotId: id };
+    await call.commit(
+      joinChanges(snapshotTable.insert(rowId(call, id), snapshot), volumeTable.expect(volume), undo.cancel),
+    );
+    return snapshotOf({ ...snapshot, state: 'pending' });
+  },
+});
+
+async function plan(
+  { VolumeId, TagSpecifications, Location = 'regional' }: CreateSnapshotRequest,
+  call: ServiceCall,
+  { rows }: Ec2,
+  action: string,
+) {
+  const found = await findVolume(rows, call, VolumeId);
+  const id = newId('snap');
+  const tags = specifiedTags('snapshot', TagSpecifications);
+  const keys = {
+    'ec2:encrypted': found?.value.dataKey !== undefined,
+    'ec2:location': Location,
+    'ec2:parentvolume': volumeResource.arn(call, VolumeId),
+    'ec2:sourceavailabilityzone': found?.value.zone,
+    'ec2:volumesize': found?.value.size,
+  };
+  return {
+    resolved: () => ({ id, tags, volume: volumeResource.require(found, VolumeId) }),
+    targets: [
+      volumeTarget(action, call, VolumeId, found?.value),
+      ...withTagging(snapshotTarget(action, call, id, undefined, { keys, added: tags }), tags),
+    ],
+  };
+}

@@ -1,0 +1,22 @@
+import { ServiceError } from '../../../../base/errors.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { holdingsOf, release } from '../cleanup.ts';
+import { operation } from '../ec2.ts';
+import { onVolume } from '../rules/targets.ts';
+import { volumeTable } from '../tables.ts';
+
+/** EC2 API reference, "DeleteVolume". */
+export const deleteVolume = operation('DeleteVolume', {
+  on: onVolume(),
+  accepts: 'all',
+  audit: ['VolumeId'],
+  readOnly: false,
+  async run(_input, call, found) {
+    const { id, attachment } = found.value;
+    if (attachment)
+      throw new ServiceError('VolumeInUse', `Volume ${id} is currently attached to ${attachment.instanceId}`);
+    await call.commit(
+      joinChanges(volumeTable.delete(found), release(call, holdingsOf(found.value), call.time)),
+    );
+  },
+});

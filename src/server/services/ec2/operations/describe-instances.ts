@@ -1,0 +1,68 @@
+import type { Instance, InstanceBlockDeviceMapping } from '../../../../base/aws/shapes/ec2.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { operation } from '../ec2.ts';
+import { findVolume, isWellFormed, rowId } from '../resources.ts';
+import { compileFilters, distinctIds, MAX_ROWS } from '../rules/listing.ts';
+import { onRegion } from '../rules/targets.ts';
+import { deviceTable } from '../tables.ts';
+
+export function requireInstanceId(id: string): void {
+  if (!isWellFormed('i', id))
+    throw new ServiceError(
+      'InvalidInstanceID.Malformed',
+      `Invalid id: "${id}". Choose any id of "i-" and 8 or 17 hexadecimal digits.`,
+    );
+}
+
+/**
+ * An instance id is only a name for the machine that uses a volume. Terraform checks the instance before it attaches
+ * one, so every well-formed id in the request is `running`.
+ */
+export const describeInstances = operation('DescribeInstances', {
+  on: onRegion,
+  accepts: 'all',
+  audit: ['InstanceIds'],
+  readOnly: true,
+  async run({ InstanceIds = [], Filters }, call, _found, { rows }) {
+    const ids = [...distinctIds(InstanceIds)];
+    for (const id of ids) requireInstanceId(id);
+    const isMatch = compileFilters<Instance>(
+      { 'instance-id': ({ InstanceId }) => InstanceId, 'instance-state-name': ({ State }) => State?.Name },
+      call,
+      Filters,
+    );
+    const instances = await Array.fromAsync(ids, async (InstanceId): Promise<Instance> => {
+      await call.budget.nextItem();
+      return {
+        InstanceId,
+        State: { Code: 16, Name: 'running' },
+        BlockDeviceMappings: await devicesOf(rows, call, InstanceId),
+      };
+    });
+    return {
+      Reservations: instances
+        .filter(isMatch)
+        .map((instance) => ({ OwnerId: call.account, Instances: [instance] })),
+    };
+  },
+});
+
+/** Kubernetes' EBS CSI driver looks here to see whether an earlier AttachVolume succeeded. */
+async function devicesOf(
+  rows: Rows,
+  call: ServiceCall,
+  instanceId: string,
+): Promise<InstanceBlockDeviceMapping[]> {
+  const devices = await rows.scan(deviceTable, rowId(call, `${instanceId}/`), { limit: MAX_ROWS });
+  const mappings: InstanceBlockDeviceMapping[] = [];
+  for (const { volumeId: VolumeId } of devices.map(({ value }) => value)) {
+    const attachment = (await findVolume(rows, call, VolumeId))?.value.attachment;
+    // The volume may have been detached since the scan.
+    if (attachment?.instanceId !== instanceId) continue;
+    const { device: DeviceName, state: Status, time: AttachTime } = attachment;
+    mappings.push({ DeviceName, Ebs: { VolumeId, Status, AttachTime, DeleteOnTermination: false } });
+  }
+  return mappings;
+}

@@ -1,0 +1,54 @@
+/** The sizes and speeds that each volume type accepts (EC2 API reference, "CreateVolume"). */
+import type { ModifyVolumeRequest } from '../../../../base/aws/shapes/ec2.ts';
+import { invalidCombination, invalidValue, missingParameter, unsupported } from '../errors.ts';
+import type { Performance } from '../tables.ts';
+
+type Range = readonly [min: number, max: number];
+type Request = Omit<ModifyVolumeRequest, 'VolumeId'>;
+
+const types = new Map<string, { readonly size: Range; readonly iops?: Range; readonly throughput?: Range }>([
+  ['standard', { size: [1, 1024] }],
+  ['gp2', { size: [1, 16_384] }],
+  ['gp3', { size: [1, 65_536], iops: [3000, 80_000], throughput: [125, 2000] }],
+  ['io1', { size: [4, 16_384], iops: [100, 64_000] }],
+  ['io2', { size: [4, 65_536], iops: [100, 256_000] }],
+  ['st1', { size: [125, 16_384] }],
+  ['sc1', { size: [125, 16_384] }],
+]);
+
+/** Applies the defaults, or the values from `before` a modification. It validates nothing. */
+export function performanceOf(request: Request, size: number, before?: Performance): Performance {
+  const type = request.VolumeType ?? before?.type ?? 'gp2';
+  if (type === 'gp2') return { type, iops: Math.min(Math.max(100, 3 * size), 16_000) };
+  if (type === 'gp3')
+    return {
+      type,
+      iops: request.Iops ?? Math.max(3000, before?.iops ?? 0),
+      throughput: request.Throughput ?? before?.throughput ?? 125,
+    };
+  const iops = types.get(type)?.iops && (request.Iops ?? before?.iops);
+  return iops === undefined ? { type } : { type, iops };
+}
+
+export function requireValidVolume(
+  request: Request,
+  size: number,
+  { type, iops, throughput }: Performance,
+): void {
+  if (request.MultiAttachEnabled) throw unsupported('Multi-Attach');
+  const limits = types.get(type);
+  if (limits === undefined)
+    throw invalidValue(`The volume type must be one of ${[...types.keys()].join(', ')}.`);
+  for (const [name, value, range] of [
+    ['Size', size, limits.size],
+    ['Iops', iops, limits.iops],
+    ['Throughput', throughput, limits.throughput],
+  ] as const) {
+    if (range === undefined) {
+      if (request[name] !== undefined)
+        throw invalidCombination(`The parameter ${name} is not supported for ${type} volumes.`);
+    } else if (value === undefined) throw missingParameter(name);
+    else if (value < range[0] || value > range[1])
+      throw invalidValue(`${name} must be from ${range[0]} to ${range[1]} for ${type} volumes.`);
+  }
+}

@@ -1,0 +1,200 @@
+/** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
+
+import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
+
+export const GIB = 2 ** 30;
+
+export interface Tag {
+  readonly Key: string;
+  readonly Value: string;
+}
+
+/** A data key of 64 bytes, as KMS encrypted it. */
+export interface ImageKey {
+  readonly keyArn: string;
+  readonly materialId: string;
+  /** In base64. */
+  readonly wrapped: string;
+  /** The value of `aws:ebs:id` in the encryption context. */
+  readonly contextId: string;
+}
+
+export interface Grant {
+  readonly keyArn: string;
+  readonly grantId: string;
+}
+
+/** Where content is or was stored, and under which key. */
+export interface Provenance {
+  readonly pool: string;
+  readonly account: AccountRegion['account'];
+  readonly dataKey?: Pick<ImageKey, 'keyArn' | 'materialId'>;
+}
+
+/** The members that volumes and snapshots share. */
+export interface ImageRecord extends AccountRegion {
+  readonly id: string;
+  /** The id of the first image with this data key. Images of a pool share blocks, even across accounts. */
+  readonly pool: string;
+  /** In GiB. */
+  readonly size: number;
+  /** In milliseconds since the epoch. */
+  readonly created: number;
+  readonly tags: readonly Tag[];
+  /** It is absent if the image is not encrypted. */
+  readonly dataKey?: ImageKey;
+  /** The sources of its content, oldest first, for the custody report. */
+  readonly earlier: readonly Provenance[];
+  /** A `pending` image is incomplete, and one in `error` can only be deleted. */
+  readonly state: 'pending' | 'ready' | 'error';
+  readonly stateMessage?: string;
+  /** It is present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a block index. */
+  readonly copy?: { readonly sourceKey?: ImageKey; readonly grants: readonly Grant[]; readonly next: number };
+}
+
+export interface Attachment {
+  /** It is new for each AttachVolume. */
+  readonly id: string;
+  readonly instanceId: string;
+  readonly device: string;
+  readonly time: number;
+  readonly state: 'attached' | 'detaching';
+  /** The pre-shared keys are derived from these random bytes, in base64, and the data key or a secret of the engine. */
+  readonly salt: string;
+  readonly grants: readonly Grant[];
+  /** The id of its row in `slotTable`. */
+  readonly slot: string;
+  /** The ARN of the user or role that each pre-shared key was given to. The list only grows: see key-holders.ts. */
+  readonly keyHolders: readonly string[];
+  /** The numbers of the keys that were revoked. They are never exported again. */
+  readonly revoked?: readonly number[];
+  /** Those of `revoked` that the volume host may still accept. */
+  readonly revoking?: readonly number[];
+}
+
+/** These values are stored and reported, but do not change how fast a volume is. */
+export interface Performance {
+  readonly type: string;
+  readonly iops?: number;
+  readonly throughput?: number;
+}
+
+export interface VolumeRecord extends ImageRecord {
+  readonly zone: string;
+  readonly performance: Performance;
+  readonly snapshotId?: string;
+  readonly attachment?: Attachment;
+  /** The last ModifyVolume, with the values from before it. It has `ended` once the image has the row's size. */
+  readonly modification?: Pick<VolumeRecord, 'size' | 'performance'> & {
+    readonly started: number;
+    readonly ended?: number;
+  };
+}
+
+export interface SnapshotRecord extends ImageRecord {
+  /** As on AWS, it is `vol-ffffffff` unless CreateSnapshot made the snapshot. */
+  readonly volumeId: string;
+  readonly description: string;
+  /** The ids of the other accounts that may read the snapshot. */
+  readonly sharedWith: readonly string[];
+  /** It is present if StartSnapshot made the snapshot. */
+  readonly upload?: { readonly timeoutMs: number };
+}
+
+const common = {
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+} as const;
+
+/** The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`. */
+const image = {
+  ...common,
+  secret: 'data-key',
+  files: { of: () => [] },
+  charges: {
+    of: ({ value: { account, size } }: { readonly value: ImageRecord }) => ({
+      account,
+      provisionedBytes: size * GIB,
+    }),
+  },
+} as const;
+
+/** Ids are `<account>/<region>/<volume id>`. */
+export const volumeTable = defineTable<VolumeRecord>({ ...image, name: 'volume' });
+/** Ids are `<account>/<region>/<snapshot id>`. */
+export const snapshotTable = defineTable<SnapshotRecord>({ ...image, name: 'snapshot' });
+
+/** The snapshots that are shared with an account. Ids are `<that account>/<region>/<snapshot id>`. */
+export const shareTable = defineIndex<{ readonly owner: AccountRegion['account'] }>({
+  ...common,
+  name: 'snapshot-share',
+  charges: 'none',
+  sources: [
+    indexSource(snapshotTable, ({ value: { account: owner, region, id, sharedWith } }) =>
+      sharedWith.map((account) => [`${account}/${region}/${id}`, { owner }]),
+    ),
+  ],
+});
+
+/** The devices that are in use. Ids are `<account>/<region>/<instance id>/<device>`. */
+export const deviceTable = defineIndex<{ readonly volumeId: string }>({
+  ...common,
+  name: 'volume-device',
+  charges: 'none',
+  sources: [
+    indexSource(volumeTable, ({ value }) =>
+      value.attachment ? [[deviceRowId(value, value.attachment), { volumeId: value.id }]] : [],
+    ),
+  ],
+});
+
+export const deviceRowId = (
+  scope: AccountRegion,
+  { instanceId, device }: Pick<Attachment, 'instanceId' | 'device'>,
+) => `${accountRegionPrefix(scope)}${instanceId}/${device}`;
+
+/** The places that attachments take within their account's limit. Ids are `<account>/<number>`. */
+export const slotTable = defineIndex<{ readonly volumeId: string }>({
+  ...common,
+  name: 'attachment-slot',
+  charges: 'none',
+  sources: [
+    indexSource(volumeTable, ({ value: { id, attachment } }) =>
+      attachment ? [[attachment.slot, { volumeId: id }]] : [],
+    ),
+  ],
+  sinceSchema: 9,
+});
+
+/** Recent calls of CreateVolume and StartSnapshot. Ids are `<account>/<region>/<hash of the ClientToken>`. */
+export const requestTable = defineTable<{ readonly volumeId: string; readonly inputHash: string }>({
+  ...common,
+  name: 'volume-request',
+});
+
+/** The time until which backups received a pool's blocks, or null while they do. Ids are those of pools. */
+export const backedUpPoolTable = defineTable<{ readonly until: number | null }>({
+  ...common,
+  name: 'backed-up-pool',
+  charges: 'none',
+  backup: 'async',
+  isDeciding: false,
+  onReset: 'keep',
+});
+
+export interface EncryptionDefaults {
+  readonly isEnabled: boolean;
+  /** Without it, the default key is `alias/aws/ebs`. */
+  readonly keyArn?: string;
+}
+
+/** Ids are `<account>/<region>/`. */
+export const defaultsTable = defineTable<EncryptionDefaults>({ ...common, name: 'volume-defaults' });

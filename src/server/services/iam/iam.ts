@@ -1,0 +1,25 @@
+/** The dependencies of IAM operations. */
+import type { Call } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+
+export type IamCall = Call<RowsChange>;
+
+/** The last use of an access key or a role, according to the journal. */
+export interface KeyUse {
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  readonly region: string;
+  readonly service: string;
+}
+
+export interface Iam {
+  readonly rows: Rows;
+  readonly directory: Directory;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  /** `id` is an access key id or the unique id of a role. */
+  lastUse(id: string): Promise<KeyUse | undefined>;
+}

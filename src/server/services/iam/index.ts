@@ -1,0 +1,65 @@
+/** AWS IAM. Its entities and their tables are in server/platform/auth/, because every authorisation reads them. */
+
+import * as model from '../../../base/aws/shapes/iam.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { effects } from './effects.ts';
+import type { Iam } from './iam.ts';
+import { operations } from './operation-table.ts';
+
+export const iamService = defineService({
+  name: 'iam',
+  actionPrefix: 'iam',
+  model,
+  start: ({ rows, engine, clock, audit }: Platform): Iam => ({
+    rows,
+    directory: new Directory(rows),
+    engine,
+    clock,
+    lastUse: audit.accessKeyUse,
+  }),
+  protocols: ['query'],
+  signatures: 'standard',
+  errors: {
+    ...commonFaults,
+    quota: 'LimitExceeded',
+    unsupported: (what) => new ServiceError('UnsupportedOperation', `${what} is not supported.`),
+  },
+  tables: [],
+  resources: [],
+  operations,
+  effects,
+  atLimit: {
+    UpdateAccessKey: 'allowed',
+    SetDefaultPolicyVersion: 'allowed',
+    PutUserPolicy: 'overdraft',
+    PutGroupPolicy: 'overdraft',
+    PutRolePolicy: 'overdraft',
+    CreatePolicyVersion: 'overdraft',
+    UpdateAssumeRolePolicy: 'overdraft',
+    PutUserPermissionsBoundary: 'overdraft',
+    PutRolePermissionsBoundary: 'overdraft',
+    AttachUserPolicy: 'overdraft',
+    AttachGroupPolicy: 'overdraft',
+    AttachRolePolicy: 'overdraft',
+    CreateAccessKey: 'overdraft',
+  },
+  inConsole: [
+    ...operations.filter(({ readOnly }) => readOnly).map(({ name }) => name),
+    ...['CreateUser', 'AttachUserPolicy', 'DetachUserPolicy', 'CreateAccessKey', 'DeleteAccessKey'],
+  ],
+  content: 'none',
+  init: async () => (await import('./init.ts')).sections,
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});
+
+// What other folders may use.
+
+export { globalTagKey } from './conditions.ts';
+export { providerArn } from './operations/oidc-providers.ts';
+export { requireValidSids, requireValidTags } from './rules.ts';

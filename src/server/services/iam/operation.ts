@@ -1,0 +1,90 @@
+/** Defines IAM's operations, and determines which permissions each of them needs. */
+
+import type { Caller, Target } from '../../../base/aws/call.ts';
+import * as model from '../../../base/aws/shapes/iam.ts';
+import type { InputOf, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { assertDefined, parseRegion } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { CallDirectory } from '../../platform/auth/directory/directory.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import { type Conditional, iamConditions } from './conditions.ts';
+import type { Iam, IamCall } from './iam.ts';
+import type { EntityResolver } from './resolvers.ts';
+import { protectLinkedRole } from './service-links.ts';
+
+/**
+ * IAM is global, so policies see this Region whichever one a request is signed for (IAM user guide,
+ * "aws:RequestedRegion").
+ */
+const IAM_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
+
+interface IamOperation<Input, Output, Found> {
+  readonly on: EntityResolver<Input, Found>;
+  readonly readOnly: boolean;
+  run(input: Input, call: IamCall, found: Found, iam: Iam): MaybePromise<Output>;
+}
+
+const define = operationsOf<typeof model, Iam>();
+
+/**
+ * Defines an operation. Each attempt of a call gets a directory of its own, so that it acts on the entity that was
+ * authorised. The journal shows every input member, so an operation with a sensitive one stops the start.
+ */
+export const operation = <N extends NameIn<typeof model>, Found>(
+  name: N,
+  { on, readOnly, run }: IamOperation<InputOf<typeof model, N>, OutputOf<typeof model, N>, Found>,
+) =>
+  define<N, Iam>(name, {
+    readOnly,
+    accepts: 'all',
+    audit: Object.keys(model.operations[name].input.members) as (keyof InputOf<typeof model, N> & string)[],
+    async on(input, call, shared) {
+      refuseOwnSession(call.caller);
+      const iam: Iam = { ...shared, directory: new CallDirectory(shared.rows) };
+      const targets = await targetsOf(name, on, input, call, iam);
+      return { resolved: () => iam, targets, journalled: targets.slice(0, 1) };
+    },
+    async run(input, call, iam) {
+      if (!readOnly) await protectLinkedRole(name, input as object, call.account, iam.directory);
+      return run(input, call, await on.find(input, call, iam), iam);
+    },
+  });
+
+/** The first target is the operation's own action. */
+async function targetsOf<Input>(
+  name: string,
+  on: EntityResolver<Input, unknown>,
+  input: Input,
+  call: IamCall,
+  iam: Iam,
+): Promise<readonly Target[]> {
+  const resource = await on.resource(input, call, iam);
+  const asked = input as Conditional;
+  const conditions = iamConditions(name, asked, resource, call.account, iam.directory);
+  const target = { resource, account: call.account, region: IAM_REGION, conditions };
+  const targets = [{ ...target, action: `iam:${name}` }];
+  // CreateUser with tags needs iam:TagUser too (IAM user guide, "Tags for IAM resources").
+  if (name.startsWith('Create') && (asked.Tags ?? []).length > 0)
+    targets.push({ ...target, action: `iam:Tag${name.slice('Create'.length)}` });
+  const further = (await on.alsoNeeds?.(input, call, iam)) ?? [];
+  for (const { action, resource, entity, values = {} } of further) {
+    const ofEntity = iamConditions(name, asked, entity, call.account, iam.directory);
+    const own = new Map(Object.entries(values).map(([key, value]) => [key, [value]]));
+    const conditions = (key: string) => own.get(key) ?? ofEntity(key);
+    targets.push({ action, resource, account: call.account, region: IAM_REGION, conditions });
+  }
+  return targets;
+}
+
+/**
+ * Refuses sessions from GetSessionToken and GetFederationToken, which could otherwise create permanent credentials.
+ * They cannot call IAM without MFA (IAM user guide, "Compare AWS STS credentials"), and MFA is not supported.
+ */
+function refuseOwnSession({ session }: Caller): void {
+  if (session !== undefined && session.type !== 'AssumedRole')
+    throw new ServiceError(
+      'UnrecognizedClientException',
+      'Credentials of GetSessionToken and GetFederationToken cannot call IAM: use an access key or a role.',
+    );
+}

@@ -1,0 +1,163 @@
+/** IAM API reference: access keys. Only an account's root can manage the root access keys. */
+
+import type { GetAccessKeyLastUsedRequest } from '../../../../base/aws/shapes/iam.ts';
+import { accessDenied } from '../../../../base/errors.ts';
+import {
+  type AccessKey,
+  accessKeyTable,
+  newRootAccessKey,
+  newUserAccessKey,
+} from '../../../platform/auth/access-keys.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
+import { accessKeyDeletion } from '../../../platform/auth/directory/access-key-deletion.ts';
+import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
+import { alreadyExists, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
+import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { pageOfList } from '../paging.ts';
+import { byArn } from '../resolvers.ts';
+import { limits } from '../rules.ts';
+import { userOrCaller } from './user-or-caller.ts';
+
+type User = StoredEntity<'user'>;
+
+/** Returns the access keys of a user, or without one, those of the account's root. */
+export const keysOf = async (
+  user: User | undefined,
+  { account }: IamCall,
+  { rows }: Iam,
+): Promise<readonly Stored<AccessKey>[]> => {
+  if (user !== undefined) {
+    const keys = await Promise.all(user.value.accessKeys.map((id) => rows.get(accessKeyTable, id)));
+    return keys.filter((key) => key !== undefined);
+  }
+  const all = await Array.fromAsync(scanAll(rows, accessKeyTable, ''));
+  return all.filter(({ value }) => value.type === 'Root' && value.account === account);
+};
+
+async function requireKey(
+  id: string,
+  user: User | undefined,
+  call: IamCall,
+  iam: Iam,
+): Promise<Stored<AccessKey>> {
+  const found = (await keysOf(user, call, iam)).find((key) => key.id === id);
+  if (found === undefined) throw noSuchEntity(`The Access Key with id ${id} cannot be found.`);
+  return found;
+}
+
+/** No row lists the root's keys, so rewrite the account row to make concurrent calls conflict and keep the quota. */
+async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsChange> {
+  const row = await rows.get(accountTable, account);
+  if (row === undefined) throw noSuchEntity(`The account ${account} cannot be found.`);
+  return accountTable.update(row, row.value);
+}
+
+/** The account's policies cannot limit its root, so the holder of a sign-in link must neither become it nor lock it out. */
+function protectRootKeys(user: User | undefined, { caller }: IamCall): void {
+  if (user === undefined && caller.consoleKey !== undefined)
+    throw accessDenied("A console session cannot change the root user's access keys. Use the aws command.");
+}
+
+/** This response is the only place where the secret is ever revealed. */
+export const createAccessKey = operation('CreateAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run(_input, call, user, iam) {
+    protectRootKeys(user, call);
+    const { directory, engine, clock } = iam;
+    // Read the account row before counting, so that a key created in between causes a conflict.
+    const touched = user === undefined ? await touchAccount(call, iam) : {};
+    const owned = await keysOf(user, call, iam);
+    if (owned.length >= limits.accessKeysPerUser)
+      throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${limits.accessKeysPerUser}`);
+    const { chosenId } = call;
+    if (chosenId !== undefined && (await iam.rows.get(accessKeyTable, chosenId)) !== undefined)
+      throw alreadyExists(`Access key ${chosenId} already exists.`);
+    const made =
+      user === undefined
+        ? await newRootAccessKey(engine, clock, call.account, undefined, call.caller)
+        : await newUserAccessKey(engine, clock, user.value, chosenId, call.caller);
+    const { accessKeyId, secret, value, change } = made;
+    call.record.responseElements = {
+      accessKey: { accessKeyId, status: 'Active', ...(user && { userId: user.id }) },
+    };
+    const listed = user
+      ? await directory.change('user', user, { accessKeys: [...user.value.accessKeys, accessKeyId] })
+      : touched;
+    await call.commit(joinChanges(change, listed));
+    return {
+      AccessKey: {
+        UserName: user?.value.name ?? 'root',
+        AccessKeyId: accessKeyId,
+        Status: 'Active',
+        SecretAccessKey: secret,
+        CreateDate: value.created,
+      },
+    };
+  },
+});
+
+export const updateAccessKey = operation('UpdateAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run({ AccessKeyId, Status }, call, user, iam) {
+    const stored = await requireKey(AccessKeyId, user, call, iam);
+    const status = Status === 'Active' ? 'Active' : 'Inactive';
+    await call.commit(accessKeyTable.update(stored, { ...stored.value, status }));
+  },
+});
+
+export const deleteAccessKey = operation('DeleteAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run({ AccessKeyId }, call, user, iam) {
+    protectRootKeys(user, call);
+    const key = await requireKey(AccessKeyId, user, call, iam);
+    await call.commit(await accessKeyDeletion(key, iam.directory));
+  },
+});
+
+export const listAccessKeys = operation('ListAccessKeys', {
+  on: userOrCaller,
+  readOnly: true,
+  async run(input, call, user, iam) {
+    const keys = await keysOf(user, call, iam);
+    const { items, ...page } = await pageOfList(input, keys, ({ id }) => id);
+    const shown = items.map(({ id, value }) => ({
+      UserName: user?.value.name ?? 'root',
+      AccessKeyId: id,
+      Status: value.status,
+      CreateDate: value.created,
+    }));
+    return { AccessKeyMetadata: shown, ...page };
+  },
+});
+
+/** Another account's key is reported as nonexistent. */
+export const getAccessKeyLastUsed = operation('GetAccessKeyLastUsed', {
+  on: byArn(async ({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) => {
+    const key = await rows.get(accessKeyTable, AccessKeyId);
+    const user = key?.value.user === undefined ? undefined : await directory.byId('user', key.value.user);
+    return user?.value.account === call.account ? entityArn('user', user.value) : '*';
+  }),
+  readOnly: true,
+  async run({ AccessKeyId }, call, _found, { rows, directory, lastUse }) {
+    const key = await rows.get(accessKeyTable, AccessKeyId);
+    if (key?.value.account !== call.account)
+      throw noSuchEntity(`The Access Key with id ${AccessKeyId} cannot be found.`);
+    const user = key.value.user === undefined ? undefined : await directory.byId('user', key.value.user);
+    const use = await lastUse(AccessKeyId);
+    return {
+      UserName: user?.value.name ?? 'root',
+      AccessKeyLastUsed: {
+        LastUsedDate: use?.time,
+        ServiceName: use?.service ?? 'N/A',
+        Region: use?.region ?? 'N/A',
+      },
+    };
+  },
+});

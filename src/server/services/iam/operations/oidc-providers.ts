@@ -1,0 +1,138 @@
+/** IAM API reference: OpenID Connect providers, whose tokens AssumeRoleWithWebIdentity accepts. */
+
+import type {
+  CreateOpenIDConnectProviderRequest,
+  DeleteOpenIDConnectProviderRequest,
+} from '../../../../base/aws/shapes/iam.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import type { Directory } from '../../../platform/auth/directory/directory.ts';
+import type { OidcProvider, StoredEntity } from '../../../platform/auth/directory/entity.ts';
+import { invalidInput, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
+import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { byArn, type EntityResolver, wholeAccount } from '../resolvers.ts';
+import { limits, requireValidTags } from '../rules.ts';
+
+/** Returns a provider's ARN. `name` is the issuer URL without its scheme. */
+export const providerArn = (account: AccountId, name: string): string =>
+  `arn:aws:iam::${account}:oidc-provider/${name}`;
+
+/** Returns the provider name, which is the issuer URL without `https://`. Throws ValidationError. */
+function nameOf(url: string): string {
+  const name = url.replace(/^https:\/\//, '').replace(/\/$/, '');
+  if (!url.startsWith('https://') || !URL.canParse(url) || /[?#@\s]/.test(name))
+    throw new ServiceError('ValidationError', 'Invalid Open ID Connect Provider URL');
+  return name;
+}
+
+interface NamesProvider {
+  readonly OpenIDConnectProviderArn: string;
+}
+
+export const namedProvider: EntityResolver<NamesProvider, StoredEntity<'oidc-provider'>> = {
+  resource: ({ OpenIDConnectProviderArn }) => OpenIDConnectProviderArn,
+  find: ({ OpenIDConnectProviderArn }, { account }, { directory }) =>
+    requireProvider(directory, account, OpenIDConnectProviderArn),
+};
+
+/** The ARN is compared case-sensitively, as in policies. Otherwise a caller could bypass a Deny by changing case. */
+async function findProvider(directory: Directory, account: AccountId, arn: string) {
+  const found = await directory.find(account, 'oidc-provider', arn.slice(providerArn(account, '').length));
+  return found && providerArn(account, found.value.name) === arn ? found : undefined;
+}
+
+/** Returns the account's provider with exactly this ARN, or throws NoSuchEntity. */
+async function requireProvider(directory: Directory, account: AccountId, arn: string) {
+  const found = await findProvider(directory, account, arn);
+  if (found === undefined) throw noSuchEntity(`OpenIDConnect Provider not found for arn ${arn}`);
+  return found;
+}
+
+export const createOpenIDConnectProvider = operation('CreateOpenIDConnectProvider', {
+  on: byArn(({ Url }: CreateOpenIDConnectProviderRequest, { account }) => providerArn(account, nameOf(Url))),
+  readOnly: false,
+  async run(input, call, _found, { directory }) {
+    const { account, time: created } = call;
+    const { value, change } = await directory.create('oidc-provider', {
+      account,
+      name: nameOf(input.Url),
+      path: '/',
+      created,
+      tags: requireValidTags(input.Tags ?? []),
+      clientIds: input.ClientIDList ?? [],
+      thumbprints: input.ThumbprintList ?? [],
+    });
+    await call.commit(change);
+    return {
+      OpenIDConnectProviderArn: providerArn(account, value.name),
+      Tags: value.tags.length === 0 ? undefined : value.tags,
+    };
+  },
+});
+
+export const getOpenIDConnectProvider = operation('GetOpenIDConnectProvider', {
+  on: namedProvider,
+  readOnly: true,
+  run: (_input, _call, { value }) => ({
+    Url: value.name,
+    ClientIDList: value.clientIds,
+    ThumbprintList: value.thumbprints,
+    CreateDate: value.created,
+    Tags: value.tags.length === 0 ? undefined : value.tags,
+  }),
+});
+
+export const listOpenIDConnectProviders = operation('ListOpenIDConnectProviders', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(_input, { account }, _found, { directory }) {
+    const providers = await Array.fromAsync(directory.list(account, 'oidc-provider'));
+    return {
+      OpenIDConnectProviderList: providers.map(({ value }) => ({ Arn: providerArn(account, value.name) })),
+    };
+  },
+});
+
+/** Deleting a nonexistent provider succeeds (IAM API reference, "DeleteOpenIDConnectProvider"). */
+export const deleteOpenIDConnectProvider = operation('DeleteOpenIDConnectProvider', {
+  on: byArn(({ OpenIDConnectProviderArn }: DeleteOpenIDConnectProviderRequest) => OpenIDConnectProviderArn),
+  readOnly: false,
+  async run({ OpenIDConnectProviderArn: arn }, call, _found, { directory }) {
+    if (!arn.startsWith(providerArn(call.account, ''))) throw invalidInput(`Invalid ARN ${arn}`);
+    const found = await findProvider(directory, call.account, arn);
+    if (found !== undefined) await call.commit(await directory.delete('oidc-provider', found));
+  },
+});
+
+const changing = <Input extends NamesProvider>(
+  change: (input: Input, provider: OidcProvider) => Partial<OidcProvider>,
+) => ({
+  on: namedProvider,
+  readOnly: false,
+  async run(input: Input, call: IamCall, provider: StoredEntity<'oidc-provider'>, { directory }: Iam) {
+    await call.commit(await directory.change('oidc-provider', provider, change(input, provider.value)));
+  },
+});
+
+export const addClientIDToOpenIDConnectProvider = operation(
+  'AddClientIDToOpenIDConnectProvider',
+  changing(({ ClientID }, { clientIds }) => {
+    const changed = [...new Set([...clientIds, ClientID])];
+    if (changed.length > limits.clientIds)
+      throw limitExceeded(`Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: ${limits.clientIds}`);
+    return { clientIds: changed };
+  }),
+);
+
+export const removeClientIDFromOpenIDConnectProvider = operation(
+  'RemoveClientIDFromOpenIDConnectProvider',
+  changing(({ ClientID }, { clientIds }) => ({
+    clientIds: clientIds.filter((each) => each !== ClientID),
+  })),
+);
+
+export const updateOpenIDConnectProviderThumbprint = operation(
+  'UpdateOpenIDConnectProviderThumbprint',
+  changing(({ ThumbprintList }) => ({ thumbprints: ThumbprintList })),
+);

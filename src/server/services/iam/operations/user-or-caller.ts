@@ -1,0 +1,31 @@
+/** Operations whose `UserName` defaults to the caller (IAM API reference, "GetUser", "CreateAccessKey"). */
+import { ServiceError } from '../../../../base/errors.ts';
+import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
+import type { IamCall } from '../iam.ts';
+import { arnOfNamed, type EntityResolver } from '../resolvers.ts';
+
+const isRootItself = (userName: string | undefined, { caller }: IamCall): boolean =>
+  userName === undefined && caller.type === 'Root';
+
+/** Returns `userName`, by default the caller's name. Throws ValidationError if that is needed and there is none. */
+function callersName(userName: string | undefined, { caller }: IamCall): string {
+  if (userName !== undefined) return userName;
+  if (caller.type === 'IAMUser') return caller.arn.slice(caller.arn.lastIndexOf('/') + 1);
+  throw new ServiceError('ValidationError', 'Must specify userName when calling with non-User credentials');
+}
+
+interface MayNameUser {
+  readonly UserName?: string | undefined;
+}
+
+/** For an operation on the user in `UserName`, by default the caller. It finds undefined for a root user. */
+export const userOrCaller: EntityResolver<MayNameUser, StoredEntity<'user'> | undefined> = {
+  resource: ({ UserName }, call, iam) =>
+    isRootItself(UserName, call)
+      ? call.caller.arn
+      : arnOfNamed(call, iam, 'user', callersName(UserName, call)),
+  find: ({ UserName }, call, { directory }) =>
+    isRootItself(UserName, call)
+      ? undefined
+      : directory.require(call.account, 'user', callersName(UserName, call)),
+};

@@ -1,0 +1,198 @@
+/**
+ * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for AWS_CLOUDHSM,
+ * and the engine together with an XKS proxy for EXTERNAL_KEY_STORE.
+ * `server/` composes them. Ciphertexts are whole blobs, including the unencrypted header. Engine backends reject with
+ * EngineError; key store backends can also reject with ServiceError.
+ */
+import type { Call, KeyUse } from '../../../base/aws/call.ts';
+import type { FamilyWith, KindOf, SupportedFamily } from '../../../base/aws/key-specs.ts';
+import type { AccountRegion, KeyId } from '../../../base/ids.ts';
+import type { MessageName, ReplyOf, RequestOf } from '../../../keys/engine/protocol/messages.ts';
+import type { KeyRecord } from './key.ts';
+import type { CredentialRow, KeyStoreRecord } from './key-store.ts';
+
+interface MaterialIds {
+  readonly keyArn: string;
+  readonly materialId: string;
+}
+/** Material that only the engine opens. */
+export interface TokenMaterial extends MaterialIds {
+  readonly backend: 'engine';
+  readonly binding: Uint8Array;
+  readonly token: Uint8Array;
+}
+/** Material that never leaves its HSMs. */
+export interface HsmMaterial extends MaterialIds {
+  readonly backend: 'hsm';
+  /** The custom key store. */
+  readonly store: AccountRegion & { readonly id: string };
+  readonly handle: string;
+  /** The bytes at the beginning of its ciphertexts. */
+  readonly name: Uint8Array;
+}
+/** Material in the engine whose ciphertexts an external key encrypts again. */
+export interface ExternalMaterial extends MaterialIds {
+  readonly backend: 'external';
+  /** Only the external backend may use it: a ciphertext under it alone would not need the external key. */
+  readonly inner: TokenMaterial;
+  readonly store: AccountRegion & { readonly id: string };
+  readonly xksKeyId: string;
+  /** The bytes at the beginning of its ciphertexts. */
+  readonly name: Uint8Array;
+}
+/** The material of one key, ready for use. */
+export type MaterialHandle = TokenMaterial | HsmMaterial | ExternalMaterial;
+/** Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled. */
+export type BackendName = MaterialHandle['backend'];
+
+export interface NewMaterial {
+  readonly materialId: string;
+  readonly token: Uint8Array;
+  /** HMAC under a key of the account: equal for equal material, and reveals nothing else. */
+  readonly fingerprint: string;
+}
+
+export interface Used {
+  readonly use: KeyUse;
+}
+
+/** The messages of the engine that use one key and count it. */
+export type UseName = {
+  [N in MessageName]: RequestOf<N> extends { readonly token: Uint8Array }
+    ? ReplyOf<N> extends { readonly counter: number }
+      ? N
+      : never
+    : never;
+}[MessageName];
+
+/**
+ * The key families that support each use. If a new family shares a usage, the operations fail to compile until they
+ * distinguish the two.
+ */
+interface FamilyOf extends Record<UseName, SupportedFamily> {
+  readonly encrypt: 'symmetric';
+  readonly decrypt: 'symmetric';
+  readonly generateDataKey: 'symmetric';
+  readonly generateMac: 'hmac';
+  readonly verifyMac: 'hmac';
+  readonly sign: FamilyWith<'SIGN_VERIFY'>;
+  readonly verify: FamilyWith<'SIGN_VERIFY'>;
+  readonly rsaEncrypt: 'rsa';
+  readonly rsaDecrypt: 'rsa';
+  readonly deriveSharedSecret: 'ecc';
+  readonly encapsulate: 'ml-kem';
+  readonly decapsulate: 'ml-kem';
+  readonly generateDataKeyPair: 'symmetric';
+}
+export type KeyWith<N extends UseName> = KeyRecord & KindOf<FamilyOf[N]>;
+
+/**
+ * A request to use a key. `use` names the engine message that defines the other members (keys/engine/protocol/messages.ts).
+ */
+export type UseRequest<N extends UseName = UseName> = {
+  [M in N]: { readonly use: M } & Omit<RequestOf<M>, 'binding' | 'token'>;
+}[N];
+export interface UseReply<N extends UseName> extends Used {
+  readonly reply: Omit<ReplyOf<N>, 'counter'>;
+}
+
+/** A request to decrypt with SYMMETRIC_DEFAULT or RSAES-OAEP. */
+export type DecryptionRequest = UseRequest<'decrypt' | 'rsaDecrypt'>;
+type Unsealed<Request> = Request extends unknown ? Omit<Request, 'plaintext'> : never;
+/** A request to encrypt, without the plaintext. */
+export type EncryptionRequest = Unsealed<UseRequest<'encrypt' | 'rsaEncrypt'>>;
+
+export interface MaterialGenerator {
+  create(
+    key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
+  ): Promise<NewMaterial>;
+  /** Returns new tokens for the same materials, in the same order, for a replica of their multi-Region key. */
+  copy(materials: readonly TokenMaterial[]): Promise<readonly Uint8Array[]>;
+  /** Returns the public key of a key pair: SubjectPublicKeyInfo, DER. */
+  publicKey(material: MaterialHandle): Promise<Uint8Array>;
+}
+
+/** The call of KMS that uses a key. An XKS proxy is told about it, so keys in external key stores need one. */
+export type UseCause = Pick<Call, 'requestId' | 'operation' | 'caller' | 'region' | 'record'>;
+
+export interface KeyBackend<Handle = MaterialHandle> {
+  /** Contexts are canonical encryption contexts. A `decrypt` with `check` counts no use. */
+  use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
+  /**
+   * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays there.
+   */
+  reEncrypt(
+    source: Handle,
+    decryption: DecryptionRequest,
+    destination: Handle,
+    encryption: EncryptionRequest,
+    call: UseCause,
+  ): Promise<{ readonly ciphertext: Uint8Array; readonly uses: readonly [KeyUse, KeyUse] }>;
+  /**
+   * Removes the material from the engines' memory or from the HSMs; the caller erases the stored rows. Only HSMs return
+   * a receipt. If they cannot be reached, the result is undefined and they may still hold the material.
+   */
+  destroy(material: Handle): Promise<ErasureReceipt | undefined>;
+}
+
+/** The statement that an HSM signed when it erased a key. */
+export interface ErasureReceipt {
+  /** Base64 (keys/hsm/protocol/receipts.ts, DeletionStatement). */
+  readonly receipt: string;
+  /** No member of the cluster holds it any more. */
+  readonly everywhere: boolean;
+}
+
+export interface NewHsmMaterial {
+  readonly materialId: string;
+  readonly handle: string;
+  readonly lineage: string;
+}
+
+/** A custom key store on a cluster of HSMs. Rejects with ServiceError. */
+export interface StoreBackend extends KeyBackend<HsmMaterial> {
+  /**
+   * Generates a key that never leaves the HSMs. If a reply is lost, the internal retry reuses the key already created.
+   */
+  create(store: KeyStoreRecord, keyId: KeyId): Promise<NewHsmMaterial>;
+  /** Returns `length` random bytes, 1 to 1,024, from an HSM. */
+  random(store: KeyStoreRecord, length: number): Promise<Uint8Array>;
+  /** Seals the password with which the store will log in. */
+  sealPassword(store: AccountRegion & { readonly id: string }, password: string): Promise<CredentialRow>;
+  /** Returns whether `password` equals the store's current password. */
+  hasPassword(store: KeyStoreRecord, password: string): Promise<boolean>;
+}
+
+/** How key material is wrapped for import. */
+export interface Wrapping {
+  readonly keySpec: 'RSA_2048' | 'RSA_3072' | 'RSA_4096';
+  readonly algorithm:
+    | 'RSAES_OAEP_SHA_1'
+    | 'RSAES_OAEP_SHA_256'
+    | 'RSA_AES_KEY_WRAP_SHA_1'
+    | 'RSA_AES_KEY_WRAP_SHA_256';
+}
+export interface ImportKey extends Wrapping {
+  /** SHA-256 of the public key (SPKI, DER), hexadecimal. */
+  readonly publicKeyHash: string;
+  readonly token: Uint8Array;
+}
+
+/** Imports material into KMS keys of origin EXTERNAL. Every method rejects with EngineError. */
+export interface ImportBackend {
+  createKey(key: KeyRecord, wrapping: Wrapping): Promise<ImportKey & { readonly publicKey: Uint8Array }>;
+  /**
+   * Unwraps material, which MUST be among `known` if `existing` is set, and MUST NOT be otherwise. Rejects with
+   * `incorrect-material` if it breaks that rule or does not fit the key spec, and with `invalid-ciphertext` if it does
+   * not unwrap.
+   */
+  importMaterial(
+    key: KeyRecord,
+    importKey: ImportKey,
+    wrapped: Uint8Array,
+    expected: { readonly known: readonly string[]; readonly existing: boolean },
+  ): Promise<NewMaterial>;
+  /** Returns the MAC of an import token's content. `name` identifies the KMS key and its import key. */
+  authenticate(name: string, content: Uint8Array): Promise<Uint8Array>;
+  isAuthentic(name: string, content: Uint8Array, mac: Uint8Array): Promise<boolean>;
+}

@@ -1,0 +1,98 @@
+/** The backend for origins AWS_KMS and EXTERNAL, whose material is stored as tokens that only the engine opens. */
+import { PARTITION } from '../../../../base/ids.ts';
+import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
+import type { Engine, MessageName } from '../../../../keys/engine/protocol/messages.ts';
+import type {
+  DecryptionRequest,
+  EncryptionRequest,
+  KeyBackend,
+  MaterialGenerator,
+  TokenMaterial,
+} from '../backend.ts';
+import type { KeyRecord } from '../key.ts';
+
+/** Returns the binding of key material. For a multi-Region key it names no Region, so that replicas can use it. */
+export function materialBinding(
+  key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
+  materialId: string,
+): Binding {
+  return {
+    kind: 'key-material',
+    partition: PARTITION,
+    account: key.account,
+    region: key.multiRegion ? '*' : key.region,
+    keyId: key.id,
+    materialId,
+    keySpec: key.keySpec,
+    usage: key.usage,
+    origin: key.origin,
+  };
+}
+
+/** Creates the generator of key material. Its `create` works only for keys of origin AWS_KMS or EXTERNAL_KEY_STORE. */
+export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
+  async create(key) {
+    const binding = encodeBinding(materialBinding(key, ''));
+    const made = await engine.call('createMaterial', { binding });
+    return { materialId: made.materialId, token: made.token, fingerprint: made.fingerprint };
+  },
+  async copy(materials) {
+    const tokens = materials.map(({ binding, token }) => ({ binding, token }));
+    return (await engine.call('rewrapTokens', { tokens })).tokens;
+  },
+  async publicKey(material) {
+    if (material.backend !== 'engine') throw new TypeError('keys in custom key stores have no public key');
+    const { binding, token } = material;
+    return (await engine.call('publicKey', { binding, token })).publicKey;
+  },
+});
+
+/** Creates the backend that forwards each use to the engine, and returns its session and counter for the journal. */
+export function engineBackend(engine: Engine): KeyBackend<TokenMaterial> {
+  const used = (name: MessageName, material: TokenMaterial, counter: number) => ({
+    keyArn: material.keyArn,
+    materialId: material.materialId,
+    session: engine.sessionOf(name),
+    counter,
+  });
+  return {
+    async use(material, request) {
+      const { binding, token } = material;
+      // The compiler cannot correlate `request.use` with the other members of the union.
+      const reply = await engine.call(request.use, { ...request, binding, token } as never);
+      return { reply, use: used(request.use, material, reply.counter) };
+    },
+    async reEncrypt(source, decryption, destination, encryption) {
+      const request = {
+        sourceBinding: source.binding,
+        sourceToken: source.token,
+        ciphertext: decryption.ciphertext,
+        sourceContext: contextOf(decryption),
+        destinationBinding: destination.binding,
+        destinationToken: destination.token,
+        destinationContext: contextOf(encryption),
+      };
+      const symmetric = decryption.use === 'decrypt' && encryption.use === 'encrypt';
+      const name = symmetric ? 'reEncrypt' : 'rsaReEncrypt';
+      const algorithms = {
+        sourceAlgorithm: algorithmOf(decryption),
+        destinationAlgorithm: algorithmOf(encryption),
+      };
+      const reply = await engine.call(name, { ...request, ...algorithms });
+      return {
+        ciphertext: reply.ciphertext,
+        uses: [used(name, source, reply.sourceCounter), used(name, destination, reply.destinationCounter)],
+      };
+    },
+    async destroy({ binding, token }) {
+      await engine.call('forget', { binding, token });
+      return undefined;
+    },
+  };
+}
+
+const NO_CONTEXT = Buffer.alloc(0);
+const contextOf = (request: DecryptionRequest | EncryptionRequest): Uint8Array =>
+  'context' in request ? request.context : NO_CONTEXT;
+const algorithmOf = (request: DecryptionRequest | EncryptionRequest): string =>
+  'algorithm' in request ? request.algorithm : 'SYMMETRIC_DEFAULT';

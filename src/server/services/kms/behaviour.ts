@@ -1,0 +1,127 @@
+/** Resolves and checks what the row of a KMS operation declares. With a cached key, no step waits. */
+import type { Operation, Resolution } from '../../../base/aws/call.ts';
+import type { Json } from '../../../base/text/json.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { arnOf } from './key.ts';
+import type { Kms, KmsCall } from './kms.ts';
+import type { AccountRow, CustomRow, KeyRow, KmsRow } from './row.ts';
+import { conditionValues, type KeyTarget } from './rules/condition-values.ts';
+import { type FoundKey, findKey, keyTarget, requireFound } from './rules/find-key.ts';
+import { grantCheckFor } from './rules/grant-matching.ts';
+import { requireKey } from './rules/key-rule.ts';
+
+type Input = Readonly<Record<string, Json>>;
+
+export const kmsBehaviour = (row: KmsRow, kms: Kms): Behaviour =>
+  withinQuotas(withFurtherTargets(row, behaviourOf(row, kms), kms), kms);
+
+function behaviourOf(row: KmsRow, kms: Kms): Behaviour {
+  switch (row.kind) {
+    case 'key':
+      return keyOperation(row, kms);
+    case 'account':
+      return accountOperation(row, kms);
+    case 'custom':
+      return customOperation(row, kms);
+  }
+}
+
+/** Counts a request after its key is resolved and before authorisation, so denied requests count too. */
+function withinQuotas({ resolve, run }: Behaviour, { requestQuotas }: Kms): Behaviour {
+  const count = (resolution: Resolution<unknown>, input: Input, call: KmsCall): Resolution<unknown> => {
+    const [target]: readonly KeyTarget[] = resolution.targets;
+    requestQuotas.count(call, target?.subject?.key, input.KeyPairSpec);
+    return resolution;
+  };
+  return {
+    run,
+    resolve(input, call) {
+      const resolving = resolve(input, call);
+      return resolving instanceof Promise
+        ? resolving.then((resolution) => count(resolution, input, call))
+        : count(resolving, input, call);
+    },
+  };
+}
+
+type Behaviour<Resolved = unknown> = Pick<Operation<Input, unknown, Resolved, RowsChange>, 'resolve' | 'run'>;
+
+function withFurtherTargets({ alsoNeeds }: KmsRow, operation: Behaviour, kms: Kms): Behaviour {
+  if (alsoNeeds === undefined) return operation;
+  return {
+    ...operation,
+    async resolve(input, call) {
+      const { resolved, targets } = await operation.resolve(input, call);
+      const further = (await alsoNeeds(input, call, kms)).map((target) => ({
+        ...target,
+        conditions: conditionValues(target.members, input, target.subject ?? {}, call, kms),
+      }));
+      return { resolved, targets: [...targets, ...further] };
+    },
+  };
+}
+
+function keyOperation(row: KeyRow<Input, unknown>, kms: Kms): Behaviour<FoundKey> {
+  const resolution = (found: FoundKey, input: Input, call: KmsCall): Resolution<FoundKey> => {
+    // The journal names the key by ARN, however the caller named it.
+    if (found.key !== undefined) call.record.resources.push(arnOf(found.key.value));
+    const target = keyTarget(found, row.action, call);
+    const conditions = conditionValues(row.conditions, input, target.subject, call, kms);
+    const grants = grantCheckFor(row.action, target.subject.key, row.conditions, input, kms);
+    return { resolved: found, targets: [{ ...target, ...grants, conditions }] };
+  };
+  const { algorithm: member } = row;
+  const algorithm = (input: Input): string | undefined =>
+    member === undefined ? undefined : ((input[member] as string | undefined) ?? 'SYMMETRIC_DEFAULT');
+  return {
+    resolve(input, call) {
+      const found = findKey(input[row.key] as string, row.forms, call, kms);
+      if (found instanceof Promise) return found.then((later) => resolution(later, input, call));
+      return resolution(found, input, call);
+    },
+    run(input, call, found) {
+      const key = requireFound(found);
+      row.check?.(input);
+      requireKey(key, row, algorithm(input), call);
+      if (!row.readOnly) call.record.responseElements = { keyId: arnOf(key.value) };
+      return row.run(input, call, key, kms);
+    },
+  };
+}
+
+function accountOperation(row: AccountRow<Input, unknown>, kms: Kms): Behaviour<null> {
+  return {
+    resolve(input, call) {
+      const resource = row.resource?.(input, call) ?? '*';
+      const subject = { newKey: row.newKey?.(input, call) };
+      const conditions = conditionValues(row.conditions, input, subject, call, kms);
+      return {
+        resolved: null,
+        targets: [{ action: row.action, resource, account: call.account, conditions }],
+      };
+    },
+    run(input, call) {
+      row.check?.(input);
+      return row.run(input, call, kms);
+    },
+  };
+}
+
+function customOperation(row: CustomRow<Input, unknown, unknown>, kms: Kms): Behaviour {
+  return {
+    async resolve(input, call) {
+      const found = await row.find(input, call, kms);
+      const targets = row.targets(found, call).map((target) => ({
+        ...grantCheckFor(target.action, target.subject?.key, target.members ?? row.conditions, input, kms),
+        ...target,
+        conditions: conditionValues(target.members ?? row.conditions, input, target.subject ?? {}, call, kms),
+      }));
+      for (const { resource } of targets) if (resource !== '*') call.record.resources.push(resource);
+      return { resolved: found, targets };
+    },
+    run(input, call, found) {
+      row.check?.(input);
+      return row.run(input, call, found, kms);
+    },
+  };
+}

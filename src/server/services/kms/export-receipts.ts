@@ -1,0 +1,142 @@
+/**
+ * Records keys that were exported from HSMs or brought into them.
+ *
+ * Table `export-receipt`, `<account>/<SHA-256 of the wrapped bytes>`, holds verified receipts for keys that an HSM
+ * wrapped under an import key. An import of the same bytes finds the receipt, and thus the origin of the material.
+ *
+ * In table `lineage`, `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>` lists the exports of each
+ * material, whether or not a client submitted the receipt (server/services/cloudhsm/cluster/exports.ts).
+ * `export/<SHA-256 of the wrapped bytes>` indexes the same records by hash. `<account>/unwrapped/<lineage>` records a
+ * key that was brought into HSMs. These ids cannot collide with others, because their fixed words are not valid Regions
+ * or accounts.
+ */
+
+import type { AccountId } from '../../../base/ids.ts';
+import type { KeyOrigin } from '../../../keys/hsm/protocol/values.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable, joinChanges } from '../../platform/database/table.ts';
+import type { Holder, HsmExportRecord } from './lineage.ts';
+import { lineageTable } from './lineage.ts';
+
+export interface ExportReceipt {
+  /** SHA-256 of the public key (SPKI, DER) that the HSM wrapped under, hexadecimal. */
+  readonly publicKeyHash: string;
+  /** The holders of the key at the time of the export. They keep their copies. */
+  readonly holders: readonly Holder[];
+  /** The receipt as the HSM signed it, base64. */
+  readonly signed: string;
+  readonly from: HsmExportRecord;
+}
+
+/** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
+export const exportReceiptTable = defineTable<ExportReceipt>({
+  name: 'export-receipt',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** An HSM key that also exists, or once existed, outside the HSMs. */
+export interface ExportedKey extends HsmExportRecord {
+  /** `generated` means inside the cluster's HSMs. With any other origin, others may know the key. */
+  readonly origin: KeyOrigin;
+}
+const exportedKeyTable = lineageTable.as<ExportedKey>();
+
+/** One export of key material from an HSM. */
+export interface Export extends ExportedKey {
+  /** SHA-256 of the wrapped bytes, hexadecimal. */
+  readonly wrappedHash: string;
+  /** Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin. */
+  readonly publicKeyHash?: string;
+  /** Set if its owner read it instead of wrapping it. */
+  readonly isInClear?: true;
+  /** The key has only ever left under trusted keys. */
+  readonly isTrustedWrap?: true;
+  /** Set if a machine of this account reported it. It can invent exports, so they prove nothing to other accounts. */
+  readonly claimedBy?: AccountId;
+}
+const exportTable = lineageTable.as<Export>();
+
+const exportReceiptRowId = (account: AccountId, wrappedHash: string): string => `${account}/${wrappedHash}`;
+
+const exportsPrefix = (account: AccountId, lineage: string): string => `${account}/hsm/${lineage}/`;
+
+/**
+ * Returns the change that records a receipt, or an empty one if it is already recorded. The caller MUST have verified
+ * its signature (keys/hsm/protocol/receipts.ts, `readReceipt`). `account` imports the key; `owner` owns the cluster.
+ */
+export async function recordExportReceipt(
+  rows: Rows,
+  account: AccountId,
+  wrappedHash: string,
+  receipt: ExportReceipt,
+  owner = account,
+): Promise<RowsChange> {
+  const id = exportReceiptRowId(account, wrappedHash);
+  if ((await rows.get(exportReceiptTable, id)) !== undefined) return {};
+  const { from, publicKeyHash } = receipt;
+  const left = await recordExport(rows, owner, {
+    ...from,
+    wrappedHash,
+    publicKeyHash,
+    origin: 'generated',
+  });
+  return joinChanges(exportReceiptTable.insert(id, receipt), left);
+}
+
+/**
+ * Returns the change that records an export that an HSM signed, or an empty one if it is already recorded. `account`
+ * owns the cluster.
+ */
+export async function recordExport(rows: Rows, account: AccountId, left: Export): Promise<RowsChange> {
+  const time = String(left.time).padStart(15, '0');
+  const id = `${exportsPrefix(account, left.lineage)}${time}-${left.wrappedHash}`;
+  const insertIfMissing = async (rowId: string) =>
+    (await rows.get(exportTable, rowId)) === undefined ? exportTable.insert(rowId, left) : {};
+  return joinChanges(await Promise.all([id, exportRowId(left.wrappedHash)].map(insertIfMissing)));
+}
+
+const exportRowId = (wrappedHash: string): string => `export/${wrappedHash}`;
+
+/** Finds an export by the hash of the wrapped bytes. Returns undefined if no HSM of this server reported it. */
+export async function findExport(rows: Rows, wrappedHash: string): Promise<Export | undefined> {
+  return (await rows.get(exportTable, exportRowId(wrappedHash)))?.value;
+}
+
+/** Returns all recorded exports of a material, oldest first. */
+export const exportsOf = (rows: Rows, account: AccountId, lineage: string): Promise<readonly Export[]> =>
+  Array.fromAsync(scanAll(rows, exportTable, exportsPrefix(account, lineage)), ({ value }) => value);
+
+/** Returns the change that records a key of HSMs whose origin is not `generated`, unless it is recorded. */
+export async function recordUnwrapped(rows: Rows, account: AccountId, key: ExportedKey): Promise<RowsChange> {
+  const id = `${account}/unwrapped/${key.lineage}`;
+  if ((await rows.get(exportedKeyTable, id)) !== undefined) return {};
+  return exportedKeyTable.insert(id, key);
+}
+
+/** Returns all records of keys that were exported from an account's HSMs or unwrapped into them. */
+export const exportedKeysOf = async (rows: Rows, account: AccountId): Promise<readonly ExportedKey[]> => {
+  const all = ['hsm', 'unwrapped'].map((kind) =>
+    Array.fromAsync(scanAll(rows, exportedKeyTable, `${account}/${kind}/`), ({ value }) => value),
+  );
+  return (await Promise.all(all)).flat();
+};
+
+/** Returns the receipt for the wrapped bytes, or undefined if there is none or it names another wrapping key. */
+export async function findExportReceipt(
+  rows: Rows,
+  account: AccountId,
+  wrappedHash: string,
+  publicKeyHash: string,
+): Promise<ExportReceipt | undefined> {
+  const found = (await rows.get(exportReceiptTable, exportReceiptRowId(account, wrappedHash)))?.value;
+  return found?.publicKeyHash === publicKeyHash ? found : undefined;
+}

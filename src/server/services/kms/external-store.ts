@@ -1,0 +1,87 @@
+/** The rows of external key stores: custom key stores whose keys also need a key behind an XKS proxy. */
+
+import type { ConnectionErrorCodeType } from '../../../base/aws/shapes/kms.ts';
+import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../../base/ids.ts';
+import type { Binding } from '../../../keys/engine/protocol/binding.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
+import { type KeyRecord, keyTable } from './key.ts';
+
+export interface ExternalStoreRecord extends AccountRegion {
+  readonly id: string;
+  readonly name: string;
+  readonly type: 'EXTERNAL_KEY_STORE';
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** `https://` and a host, without a port. */
+  readonly endpoint: string;
+  /** Ends in `/kms/xks/v1`. */
+  readonly path: string;
+  readonly accessKeyId: string;
+  /** The token of the secret access key, base64. A disconnect keeps it, as in AWS. */
+  readonly token: string;
+  /** Connecting and disconnecting each take one commit, so no store is ever between two states. */
+  readonly state: 'CONNECTED' | 'DISCONNECTED' | 'FAILED';
+  /** Only while the state is FAILED. */
+  readonly error?: ConnectionErrorCodeType;
+}
+export type StoredExternalStore = Stored<ExternalStoreRecord>;
+export type StoreName = AccountRegion & { readonly id: string };
+
+/** Returns the binding that ties the token of a secret access key to one store. */
+export const proxyCredentialBinding = ({ account, region, id }: StoreName): Binding => ({
+  kind: 'store-credential',
+  partition: PARTITION,
+  account,
+  region,
+  keyId: id,
+  materialId: '',
+  keySpec: '',
+  usage: 'kms-xks-proxy',
+  origin: 'EXTERNAL_KEY_STORE',
+});
+
+/** External key stores: `<account>/<region>/<store id>`. */
+export const externalStoreTable = defineTable<ExternalStoreRecord>({
+  name: 'external-key-store',
+  sinceSchema: 9,
+  secret: 'store-credential',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: { binding: async ({ value }) => proxyCredentialBinding(value) },
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** The external keys in use, each by one KMS key: `<account>/<region>/<store id>/<external key id>`. */
+export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
+  name: 'external-key',
+  sources: [
+    indexSource(keyTable, ({ value: { account, region, id: keyId, inExternalStore: place } }) =>
+      place ? [[externalKeyRowId({ account, region, id: place.id }, place.xksKeyId), { keyId }]] : [],
+    ),
+  ],
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+});
+
+/** Returns the id of an external key's row. With an empty `xksKeyId`, that is the prefix of all rows of the store. */
+export const externalKeyRowId = (store: StoreName, xksKeyId: string): string =>
+  `${accountRegionPrefix(store)}${store.id}/${xksKeyId}`;
+
+/** Returns the change that frees the external key of a KMS key, if it has one. The external key itself is untouched. */
+export async function releaseExternalKey(rows: Rows, key: KeyRecord): Promise<RowsChange> {
+  const { account, region, inExternalStore: place } = key;
+  if (place === undefined) return {};
+  const id = externalKeyRowId({ account, region, id: place.id }, place.xksKeyId);
+  const stored = await rows.get(externalKeyTable, id);
+  return stored === undefined ? {} : externalKeyTable.delete(stored);
+}

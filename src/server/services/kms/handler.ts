@@ -1,0 +1,56 @@
+/** Defines the operations of KMS from their rows, which row.ts describes. */
+
+import type * as model from '../../../base/aws/shapes/kms.ts';
+import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import type { InputOf, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
+import type { Fields } from '../../platform/api/services.ts';
+import type { OperationRow } from '../../platform/service/operation.ts';
+import { kmsBehaviour } from './behaviour.ts';
+import type { Kms } from './kms.ts';
+import type { AccountRow, CustomRow, KeyRow, KmsRow, StoreRow } from './row.ts';
+import type { KeyRule } from './rules/key-rule.ts';
+
+type Name = NameIn<typeof model>;
+type In<N extends Name> = InputOf<typeof model, N>;
+type Out<N extends Name> = OutputOf<typeof model, N>;
+/** The action is `kms:<name>` unless the row has another. */
+type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
+
+function define<N extends Name>(
+  kind: KmsRow['kind'],
+  name: N,
+  given: object,
+): OperationRow<Kms> & { readonly name: N; readonly rule: KmsRow } {
+  const rule = { kind, action: `kms:${name}`, ...given } as unknown as KmsRow;
+  const { readOnly, audit } = rule;
+  return { name, readOnly, accepts: 'all', audit, rule, bind: (kms) => kmsBehaviour(rule, kms) };
+}
+
+/** Defines an operation on a key. */
+export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>(
+  name: N,
+  row: Given<KeyRow<In<N>, Out<N>, NoInfer<Usage>>> & { readonly usage?: Usage },
+) => define('key', name, row);
+/** Defines an operation on the caller's account and Region. */
+export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
+  define('account', name, row);
+/** Defines an operation on a custom key store. The event gets the store's name and cluster id, as in CloudTrail. */
+export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>
+  onAccount(name, {
+    ...row,
+    async run(input, call, kms) {
+      const id = String((input as Fields).CustomKeyStoreId);
+      const external = await kms.keyStores.getExternal(call, id);
+      if (external !== undefined) {
+        call.record.additionalEventData = { customKeyStoreName: external.value.name };
+        return row.runExternal(input, call, external, kms);
+      }
+      const store = await kms.keyStores.require(call, id);
+      const { name: customKeyStoreName, clusterId } = store.value;
+      call.record.additionalEventData = { customKeyStoreName, clusterId };
+      return row.run(input, call, store, kms);
+    },
+  });
+/** Defines an operation that resolves its own targets. */
+export const custom = <N extends Name, Found>(name: N, row: Given<CustomRow<In<N>, Out<N>, Found>>) =>
+  define('custom', name, row);

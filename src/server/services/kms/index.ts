@@ -1,0 +1,153 @@
+/** AWS KMS. */
+
+import * as model from '../../../base/aws/shapes/kms.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { aliasesByKey, aliasTable } from './aliases.ts';
+import { effects } from './effects.ts';
+import { unsupported } from './errors.ts';
+import { exportReceiptTable } from './export-receipts.ts';
+import { externalKeyTable, externalStoreTable } from './external-store.ts';
+import { granteeTable, grantsByRetirer, grantTable } from './grants.ts';
+import { importKeyTable } from './import-keys.ts';
+import { keyTable } from './key.ts';
+import { credentialTable, keyStoreTable } from './key-store.ts';
+import { keyStoreJobs } from './key-stores/start.ts';
+import { storeLimitTable } from './key-stores.ts';
+import { lineageTable } from './lineage.ts';
+import { materialTable } from './materials.ts';
+import * as operations from './operations/index.ts';
+import { findAliases } from './operator/find-aliases.ts';
+import { resetKeyPolicy } from './operator/reset-key-policy.ts';
+import { kmsProblems } from './problems.ts';
+import { keyResource } from './resources.ts';
+import { kmsJobs, startKms } from './start.ts';
+
+const operatorOperations = (kms: Awaited<ReturnType<typeof startKms>>) => [
+  resetKeyPolicy(kms),
+  findAliases(kms),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
+export const kmsService = defineService({
+  name: 'kms',
+  actionPrefix: 'kms',
+  model,
+  start: startKms,
+  protocols: ['json'],
+  signatures: 'standard',
+  errors: {
+    quota: 'LimitExceededException',
+    internal: 'KMSInternalException',
+    // KeyUnavailableException would blame a key, and operations such as CreateKey do not have it.
+    unavailable: 'DependencyTimeoutException',
+    unsupported: (what) => unsupported(`${what} is not supported yet.`),
+  },
+  tables: [
+    keyTable,
+    materialTable,
+    importKeyTable,
+    aliasTable,
+    aliasesByKey,
+    grantTable,
+    granteeTable,
+    grantsByRetirer,
+    lineageTable,
+    exportReceiptTable,
+    keyStoreTable,
+    storeLimitTable,
+    credentialTable,
+    externalStoreTable,
+    externalKeyTable,
+  ],
+  resources: [keyResource],
+  operations: Object.values(operations),
+  effects,
+  atLimit: {
+    ScheduleKeyDeletion: 'allowed',
+    CancelKeyDeletion: 'allowed',
+    EnableKey: 'allowed',
+    ConnectCustomKeyStore: 'allowed',
+    PutKeyPolicy: 'overdraft',
+    UpdateCustomKeyStore: 'overdraft',
+    ImportKeyMaterial: 'overdraft',
+    GetParametersForImport: 'overdraft',
+    CreateGrant: 'internal',
+  },
+  // The console manages keys. It never uses one, and never carries the password of a key store.
+  inConsole: [
+    ...Object.keys(model.operations).filter((name) => /^(?:Describe|Get|List|Enable|Disable)/.test(name)),
+    ...[
+      'CreateKey',
+      'UpdateKeyDescription',
+      'PutKeyPolicy',
+      'TagResource',
+      'UntagResource',
+      'RotateKeyOnDemand',
+    ],
+    ...['CreateAlias', 'UpdateAlias', 'DeleteAlias', 'CreateGrant', 'RevokeGrant', 'ReplicateKey'],
+    ...['ImportKeyMaterial', 'DeleteImportedKeyMaterial', 'ScheduleKeyDeletion', 'CancelKeyDeletion'],
+    ...['ConnectCustomKeyStore', 'DisconnectCustomKeyStore', 'DeleteCustomKeyStore'],
+  ],
+  content: 'none',
+  init: async () => (await import('./init.ts')).sections,
+  problems: kmsProblems,
+  jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
+  operatorOperations,
+});
+
+// What other folders may use.
+
+export { aliasesByKey, aliasTable } from './aliases.ts';
+export type { BackendName } from './backend.ts';
+export {
+  type Export,
+  type ExportedKey,
+  type ExportReceipt,
+  exportedKeysOf,
+  exportsOf,
+  findExport,
+  recordExport,
+  recordExportReceipt,
+  recordUnwrapped,
+} from './export-receipts.ts';
+export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
+export { type GrantRecord, Grants } from './grants.ts';
+export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
+export {
+  credentialTable,
+  holdsCredential,
+  isConnected,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+} from './key-store.ts';
+export { isPublicAddress } from './key-stores/external/addresses.ts';
+export { isProxyOutage } from './key-stores/external/failures.ts';
+export { KeyStores } from './key-stores.ts';
+export type { StoredKey } from './keys.ts';
+export { parseKeyName } from './keys.ts';
+export type { Kms } from './kms.ts';
+export {
+  allImports,
+  type Holder,
+  type HsmExportRecord,
+  importsOf,
+  type LineageRecord,
+  lineageIds,
+  lineageOf,
+  sameMaterial,
+} from './lineage.ts';
+export { materialTable } from './materials.ts';
+export { findNamedKey } from './operator/find-key.ts';
+export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './order-keys.ts';
+export { regionsOf, relatedArns } from './related-keys.ts';
+export type { KmsRow } from './row.ts';
+export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
+export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
+export { stateOf } from './rules/key-states.ts';
+export { hideDecryptionCause } from './rules/key-use.ts';
+export { DESTROY, ERASE, EXPIRE } from './timers.ts';
+export { kmsProblems };

@@ -1,0 +1,33 @@
+/** What a key's policy is certain to allow. The operator's commands ask this before they change who has access. */
+import { rootArn } from '../../../base/ids.ts';
+import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { bounds } from '../../../policy/bounds.ts';
+import { entityCallers, permissionsOf, rootCallers, userOrRoleArn } from '../../platform/auth/caller-sets.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { CallerPermissions, compileStored, type Permissions } from '../../platform/auth/permissions.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { arnOf, type KeyRecord } from './key.ts';
+import { fixedKeyValues } from './rules/condition-values.ts';
+
+/** Returns a test for whether callers, by default the root user, may perform an action whatever their request. */
+function alwaysAllows(key: KeyRecord) {
+  const resource = compileStored(key.policy, 'key');
+  const subject = { resourceAccount: key.account, policyIsRequired: true };
+  const target = { resource: arnOf(key), resourceKeys: fixedKeyValues(key) };
+  return (action: string, callers = rootCallers(key.account), own?: Permissions): boolean =>
+    bounds({ callers, action, ...target }, subject, { ...own, resource }).allowed === 'always';
+}
+
+/** Returns the ARN of a principal that can always change the key's policy. Other accounts never can. */
+export async function findKeyManager(key: KeyRecord, rows: Rows): Promise<string | undefined> {
+  const allows = alwaysAllows(key);
+  if (allows('kms:PutKeyPolicy')) return rootArn(key.account);
+  const permissions = new CallerPermissions(rows);
+  for (const kind of ['user', 'role'] as const)
+    for await (const { value } of new Directory(rows).list(key.account, kind)) {
+      await yieldIfDue();
+      if (allows('kms:PutKeyPolicy', entityCallers(value), await permissionsOf(value, permissions)))
+        return userOrRoleArn(value);
+    }
+  return undefined;
+}

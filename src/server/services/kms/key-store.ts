@@ -1,0 +1,183 @@
+/**
+ * A CloudHSM key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The password of
+ * `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the engine opens.
+ */
+
+import { createHash, randomUUID } from 'node:crypto';
+import type { ConnectionErrorCodeType, ConnectionStateType } from '../../../base/aws/shapes/kms.ts';
+import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../../base/ids.ts';
+import { type Binding, encodeBinding } from '../../../keys/engine/protocol/binding.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { defineTable, joinChanges } from '../../platform/database/table.ts';
+import type { ExternalStoreRecord } from './external-store.ts';
+
+/** The crypto user that Lockholm logs in as. It is reserved for Lockholm. */
+export const KMS_USER = 'kmsuser';
+
+/**
+ * Records who can log in as `kmsuser`.
+ * - `given`: Lockholm, and anyone else who has the password that the tenant supplied.
+ * - `own`: only Lockholm, which generated the password when it connected.
+ * - `discarded`: no one, as receipts of the HSMs confirm.
+ * - `unheard`: like `discarded`, but some HSMs have not confirmed yet. Lockholm keeps the password until they do.
+ * - `destroyed`: Lockholm erased its copy, but no receipt confirms that the HSMs reject the password.
+ */
+export type Credential = KeptCredential | DiscardedCredential;
+
+interface SomeCredential {
+  /** When Lockholm received or generated it, in milliseconds since the epoch. Later backups may contain its token. */
+  readonly since: number;
+}
+interface KeptCredential extends SomeCredential {
+  readonly state: 'given' | 'own' | 'destroyed';
+}
+export interface DiscardedCredential extends SomeCredential {
+  readonly state: 'discarded' | 'unheard';
+  /** The HSM's signed receipt (keys/hsm/protocol/receipts.ts), base64. */
+  readonly receipt: string;
+  /** The time in the receipt, in milliseconds since the epoch. */
+  readonly time: number;
+  /** Members of the cluster that may still accept the password. */
+  readonly notReached: readonly string[];
+  /** Receipts of HSMs that were asked later. */
+  readonly later?: readonly string[];
+}
+
+export interface KeyStoreRecord extends AccountRegion {
+  readonly id: string;
+  readonly name: string;
+  readonly type: 'AWS_CLOUDHSM';
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  readonly clusterId: string;
+  /** The SHA-256 of the cluster certificate, hexadecimal. It is equal for clusters that share a backup history. */
+  readonly clusterCertificate: string;
+  /** The customer's CA certificate in PEM, as the store was created with it. A renewal of the cluster supersedes it. */
+  readonly trustAnchor: string;
+  readonly state: ConnectionStateType;
+  /** Only while the state is FAILED. */
+  readonly error?: ConnectionErrorCodeType;
+  /** The event id of the latest connect or disconnect call. Jobs of earlier attempts do nothing. */
+  readonly attempt: string;
+  readonly credential: Credential;
+}
+
+/** A custom key store of either type. */
+export type AnyKeyStore = KeyStoreRecord | ExternalStoreRecord;
+
+/** CloudHSM key stores: `<account>/<region>/<store id>`. */
+export const keyStoreTable = defineTable<KeyStoreRecord>({
+  name: 'key-store',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+export type StoredKeyStore = Stored<KeyStoreRecord>;
+
+/** Returns the table and id of a key store's row. */
+export const keyStoreRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
+
+/** Like `replaceKeyStore`, but changes only the given members. */
+export const putKeyStore = (stored: StoredKeyStore, change: Partial<KeyStoreRecord>): RowsChange =>
+  replaceKeyStore(stored, { ...stored.value, ...change });
+
+/** Returns the change that replaces a key store. It conflicts if the row was modified since it was read. */
+export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): RowsChange =>
+  keyStoreTable.update(stored, value);
+
+/** Generates a random id in AWS's format: `cks-` and 17 hexadecimal digits. */
+export const newKeyStoreId = (): string =>
+  `cks-${createHash('sha256').update(randomUUID()).digest('hex').slice(0, 17)}`;
+
+/** `next`: the password that a connect is about to set, or has set. */
+export type CredentialName = 'current' | 'next';
+export interface CredentialRow {
+  /** Base64. */
+  readonly token: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+}
+
+/** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
+export const credentialTable = defineTable<CredentialRow>({
+  name: 'store-credential',
+  sinceSchema: 9,
+  secret: 'store-credential',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: {
+    async binding({ id }, rows) {
+      const end = id.lastIndexOf('/');
+      const owner = await rows.get(keyStoreTable, id.slice(0, end));
+      return owner && credentialBinding(owner.value);
+    },
+  },
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** Returns the table and id of the row that holds one of a store's passwords. */
+export const credentialRowId = (
+  store: AccountRegion & { readonly id: string },
+  name: CredentialName,
+): string => `${accountRegionPrefix(store)}${store.id}/${name}`;
+
+/** Returns the change that inserts or replaces a password. */
+export async function putCredential(
+  rows: Rows,
+  store: AccountRegion & { readonly id: string },
+  name: CredentialName,
+  value: CredentialRow,
+): Promise<RowsChange> {
+  const id = credentialRowId(store, name);
+  return credentialTable.upsert(id, await rows.get(credentialTable, id), value);
+}
+
+/** Returns the change that deletes the named passwords. After the commit, the caller must erase the deleted rows. */
+export async function dropCredentials(
+  rows: Rows,
+  store: AccountRegion & { readonly id: string },
+  names: readonly CredentialName[],
+): Promise<RowsChange> {
+  const found = names.map(async (name) => {
+    const stored = await rows.get(credentialTable, credentialRowId(store, name));
+    return stored === undefined ? {} : credentialTable.delete(stored);
+  });
+  return joinChanges(await Promise.all(found));
+}
+
+/** Returns the binding that ties a password's token to one key store. */
+export const credentialBinding = ({
+  account,
+  region,
+  id,
+}: AccountRegion & { readonly id: string }): Binding => ({
+  kind: 'store-credential',
+  partition: PARTITION,
+  account,
+  region,
+  keyId: id,
+  materialId: '',
+  keySpec: '',
+  usage: KMS_USER,
+  origin: 'AWS_CLOUDHSM',
+});
+
+/** Returns `credentialBinding` in the encoding that the engine expects. */
+export const encodedCredentialBinding = (store: AccountRegion & { readonly id: string }): Buffer =>
+  encodeBinding(credentialBinding(store));
+
+/** Returns whether the keys of the store can be used. */
+export const isConnected = ({ state }: AnyKeyStore): boolean => state === 'CONNECTED';
+
+/** Returns whether Lockholm holds a password that it may use to connect to the cluster. */
+export const holdsCredential = ({ credential }: KeyStoreRecord): boolean =>
+  credential.state === 'given' || credential.state === 'own';

@@ -1,0 +1,101 @@
+/** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
+
+import type { AccountRegion } from '../../../base/ids.ts';
+import { accountRegionPrefix } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import { storeNotFound } from './errors.ts';
+import { type ExternalStoreRecord, externalStoreTable, type StoredExternalStore } from './external-store.ts';
+import { keyTable } from './key.ts';
+import {
+  type AnyKeyStore,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+  type StoredKeyStore,
+} from './key-store.ts';
+
+/** Written with every change of the set of custom key stores in `<account>/<region>`. */
+export const storeLimitTable = defineTable<Record<string, never>>({
+  name: 'key-store-limit',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/**
+ * Reads key stores from their rows: CloudHSM key stores, unless a method names the other type. `require` rejects with
+ * CustomKeyStoreNotFoundException for a missing one.
+ */
+export class KeyStores {
+  readonly #rows: Rows;
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  get(accountRegion: AccountRegion, id: string): MaybePromise<StoredKeyStore | undefined> {
+    const rowId = keyStoreRowId(accountRegion, id);
+    return this.#rows.peek(keyStoreTable, rowId) ?? this.#rows.get(keyStoreTable, rowId);
+  }
+
+  getExternal(accountRegion: AccountRegion, id: string): MaybePromise<StoredExternalStore | undefined> {
+    const rowId = keyStoreRowId(accountRegion, id);
+    return this.#rows.peek(externalStoreTable, rowId) ?? this.#rows.get(externalStoreTable, rowId);
+  }
+
+  /** Returns the external key stores of an account and Region, or else of the whole server. */
+  allExternal(accountRegion?: AccountRegion): Promise<readonly ExternalStoreRecord[]> {
+    const prefix = accountRegion === undefined ? '' : accountRegionPrefix(accountRegion);
+    return Array.fromAsync(scanAll(this.#rows, externalStoreTable, prefix), ({ value }) => value);
+  }
+
+  async require(accountRegion: AccountRegion, id: string): Promise<StoredKeyStore> {
+    const found = await this.get(accountRegion, id);
+    if (found === undefined) throw storeNotFound();
+    return found;
+  }
+
+  /** Returns the stores of an account and Region, in byte order of their ids. */
+  all(accountRegion: AccountRegion): Promise<readonly StoredKeyStore[]> {
+    return Array.fromAsync(scanAll(this.#rows, keyStoreTable, accountRegionPrefix(accountRegion)));
+  }
+
+  /** Returns the stores of all accounts and Regions. */
+  everywhere(): AsyncIterable<StoredKeyStore> {
+    return scanAll(this.#rows, keyStoreTable, '');
+  }
+
+  /**
+   * Returns the stores of an account and Region, and a guard change. A commit that depends on this list MUST include
+   * the guard, so that concurrent commits conflict.
+   */
+  async listWithGuard({ account, region }: AccountRegion): Promise<{
+    readonly stores: readonly StoredKeyStore[];
+    readonly external: readonly ExternalStoreRecord[];
+    readonly ofBothTypes: readonly AnyKeyStore[];
+    readonly change: RowsChange;
+  }> {
+    const id = `${account}/${region}`;
+    // Read this row before the stores, so that a commit between the two reads causes a conflict.
+    const limit = await this.#rows.get(storeLimitTable, id);
+    const stores = await this.all({ account, region });
+    const external = await this.allExternal({ account, region });
+    const ofBothTypes = [...stores.map(({ value }) => value), ...external];
+    return { stores, external, ofBothTypes, change: storeLimitTable.upsert(id, limit, {}) };
+  }
+
+  /** Returns whether the store contains any key, including keys that are pending deletion. */
+  async hasKeys(store: KeyStoreRecord): Promise<boolean> {
+    for await (const { value } of scanAll(this.#rows, keyTable, accountRegionPrefix(store)))
+      if (value.inStore?.id === store.id) return true;
+    return false;
+  }
+}

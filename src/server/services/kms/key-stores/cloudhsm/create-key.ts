@@ -1,0 +1,62 @@
+/**
+ * Creates the material of a KMS key in the HSMs: an AES-256 key of `kmsuser` that is never extractable. Its label is
+ * the id of the KMS key.
+ */
+import { createHash } from 'node:crypto';
+import type { KeyId } from '../../../../../base/ids.ts';
+import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
+import type { ReplyOf } from '../../../../../keys/hsm/protocol/messages.ts';
+import { type KeyUsage, keyOrigins, keyUsages } from '../../../../../keys/hsm/protocol/values.ts';
+import type { NewHsmMaterial } from '../../backend.ts';
+import { storeInvalidState } from '../../errors.ts';
+import { type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
+import { tooFewHsms } from '../../rules/key-stores.ts';
+import type { Connections } from './connections.ts';
+import type { Login } from './login.ts';
+
+type HsmKey = ReplyOf<'generateKey'>['key'];
+
+const USAGE = keyUsages.indexOf('kms' satisfies KeyUsage);
+
+/** Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors. */
+export async function createHsmKey(
+  store: KeyStoreRecord,
+  keyId: KeyId,
+  connections: Connections,
+): Promise<NewHsmMaterial> {
+  try {
+    const pool = await connections.pool(store);
+    let begun = false;
+    const key = await pool.run(async (login) => {
+      // After a lost reply the key may exist already.
+      const found = begun ? await findKey(login, keyId) : undefined;
+      begun = true;
+      return found ?? (await generate(login, keyId));
+    });
+    requireNeverExtractable(key);
+    const { handle, lineage } = key;
+    return { materialId: hsmMaterialId(keyId, lineage), handle, lineage };
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+    if (error.code === 'members-down') throw tooFewHsms(store.clusterId);
+    throw storeInvalidState(`Custom key store ${store.id} cannot create a key: ${error.message}.`);
+  }
+}
+
+async function generate({ connection }: Login, label: KeyId): Promise<HsmKey> {
+  return (await connection.call('generateKey', { label, usage: USAGE, extractable: false })).key;
+}
+
+async function findKey({ connection }: Login, label: KeyId): Promise<HsmKey | undefined> {
+  const { keys } = await connection.call('findKeys', { label, after: '', limit: 1 });
+  return keys[0];
+}
+
+function requireNeverExtractable({ neverExtractable, owner, origin, usage }: HsmKey): void {
+  if (!neverExtractable || owner !== KMS_USER || keyOrigins[origin] !== 'generated' || usage !== USAGE)
+    throw new Error('an HSM created a key that does not match the request');
+}
+
+/** Derives the material id from key id and lineage. It does not depend on the key bytes, which never leave the HSMs. */
+export const hsmMaterialId = (keyId: string, lineage: string): string =>
+  createHash('sha256').update(`lockholm/hsm-material/1\0${keyId}\0${lineage}`).digest('hex');

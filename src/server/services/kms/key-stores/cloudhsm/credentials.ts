@@ -1,0 +1,58 @@
+/** The stored passwords of key stores. The engine encrypts them, and decrypts one for each login. */
+
+import type { Clock } from '../../../../../base/clock.ts';
+import type { AccountRegion } from '../../../../../base/ids.ts';
+import type { Engine } from '../../../../../keys/engine/protocol/messages.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import {
+  type CredentialName,
+  type CredentialRow,
+  credentialRowId,
+  credentialTable,
+  encodedCredentialBinding,
+} from '../../key-store.ts';
+
+type StoreName = AccountRegion & { readonly id: string };
+
+/** Seals, loads and opens passwords. It writes no rows: callers commit the sealed ones. */
+export class Credentials {
+  readonly #rows: Rows;
+  readonly #engine: Engine;
+  readonly #clock: Clock;
+
+  constructor(rows: Rows, engine: Engine, clock: Clock) {
+    this.#rows = rows;
+    this.#engine = engine;
+    this.#clock = clock;
+  }
+
+  async seal(store: StoreName, password: string): Promise<CredentialRow> {
+    const binding = encodedCredentialBinding(store);
+    return this.#row((await this.#engine.call('sealStoreCredential', { binding, password })).token);
+  }
+
+  /** Creates a random password in the engine. */
+  async create(store: StoreName): Promise<CredentialRow> {
+    const binding = encodedCredentialBinding(store);
+    return this.#row((await this.#engine.call('createStoreCredential', { binding })).token);
+  }
+
+  async find(store: StoreName, name: CredentialName): Promise<CredentialRow | undefined> {
+    return (await this.#rows.get(credentialTable, credentialRowId(store, name)))?.value;
+  }
+
+  async open(store: StoreName, { token }: CredentialRow): Promise<string> {
+    const binding = encodedCredentialBinding(store);
+    const request = { binding, token: Buffer.from(token, 'base64') };
+    return (await this.#engine.call('openStoreCredential', request)).password;
+  }
+
+  #row(token: Uint8Array): CredentialRow {
+    return { token: Buffer.from(token).toString('base64'), created: this.#clock.now() };
+  }
+
+  async password(store: StoreName, name: CredentialName): Promise<string | undefined> {
+    const row = await this.find(store, name);
+    return row && this.open(store, row);
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Makes the HSMs discard the password of `kmsuser`. An HSM that was not connected with the others may still accept
+ * it, so each of those is asked directly, and Lockholm keeps the password until all have answered.
+ */
+
+import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
+import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
+import type { PasswordStatement } from '../../../../../keys/hsm/protocol/receipts.ts';
+import type { HsmMember } from '../../hsm-clusters.ts';
+import { type DiscardedCredential, type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
+import { isRefusal } from './failures.ts';
+import { logInTo, type Password, storedPasswords } from './find-login.ts';
+import type { Login } from './login.ts';
+import { readStoreReceipt } from './receipt.ts';
+import type { StoreParts } from './stores.ts';
+
+/** Has the HSM discard the password, and returns the credential with the verified receipt. Closes the connection. */
+export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Promise<DiscardedCredential> {
+  const { receipt, time, notReached } = await discard(login);
+  const state = notReached.length === 0 ? 'discarded' : 'unheard';
+  return { state, since: store.credential.since, receipt, time, notReached };
+}
+
+/** Asks the HSMs that have not discarded the password yet, if they are still in the cluster. */
+export async function discardPasswordAtRemaining(
+  credential: DiscardedCredential,
+  store: KeyStoreRecord,
+  { clusters, credentials }: StoreParts,
+): Promise<DiscardedCredential> {
+  const members = (await clusters.find(store, store.clusterId))?.hsms ?? [];
+  const passwords = await storedPasswords(store, credentials);
+  const later = [...(credential.later ?? [])];
+  const notReached: string[] = [];
+  for (const hsm of members.filter(({ id }) => credential.notReached.includes(id))) {
+    const answer = await askMember(hsm, store, passwords);
+    if (answer === 'no-answer') notReached.push(hsm.id);
+    else if (answer !== 'refuses') later.push(answer.receipt);
+  }
+  const state = notReached.length === 0 ? 'discarded' : 'unheard';
+  return { ...credential, state, notReached, ...(later.length > 0 && { later }) };
+}
+
+/** `refuses`: the HSM accepts no stored password, so it has already received the change from another member. */
+async function askMember(
+  hsm: HsmMember,
+  store: KeyStoreRecord,
+  passwords: readonly Password[],
+): Promise<Discarded | 'refuses' | 'no-answer'> {
+  try {
+    const { login } = await logInTo(hsm, store, passwords, false);
+    return await discard(login);
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+    return isRefusal(error) ? 'refuses' : 'no-answer';
+  }
+}
+
+interface Discarded {
+  /** Base64. */
+  readonly receipt: string;
+  readonly time: number;
+  readonly notReached: readonly string[];
+}
+
+async function discard({ connection }: Login): Promise<Discarded> {
+  try {
+    const { receipt } = await connection.call('discardPassword', {});
+    const { time, notReached } = statement(receipt, connection.peer);
+    return { receipt: Buffer.from(receipt).toString('base64'), time, notReached };
+  } finally {
+    connection.close();
+  }
+}
+
+/** Throws HsmError `untrusted` if the receipt is about something else. */
+function statement(receipt: Uint8Array, peer: HsmPeer): PasswordStatement {
+  const passwordStatement = readStoreReceipt(receipt, peer);
+  if (
+    passwordStatement.type !== 'password' ||
+    !passwordStatement.discarded ||
+    passwordStatement.ofUser !== KMS_USER
+  )
+    throw new HsmError('untrusted', 'the receipt is about something else');
+  return passwordStatement;
+}

@@ -1,0 +1,62 @@
+/**
+ * Deletes keys in the HSMs that can be reached. Material may remain in other HSMs, and remains in the backups of the
+ * cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
+ */
+import { assertDefined, parseKeyId } from '../../../../../base/ids.ts';
+import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
+import type { ErasureReceipt, HsmMaterial } from '../../backend.ts';
+import { isConnected } from '../../key-store.ts';
+import type { Keys } from '../../keys.ts';
+import type { OrphanTimer } from '../../timers.ts';
+import type { Connections } from './connections.ts';
+import { readStoreReceipt } from './receipt.ts';
+import type { StoreParts } from './stores.ts';
+
+/** Deletes a key and returns the receipt. Returns undefined if no HSM can be reached or none has the key. */
+export async function eraseKey(
+  { store, handle }: Pick<HsmMaterial, 'store' | 'handle'>,
+  connections: Pick<Connections, 'pool'>,
+  warn: StoreParts['warn'],
+): Promise<ErasureReceipt | undefined> {
+  try {
+    const pool = await connections.pool(store);
+    // A receipt names only the present members.
+    const holders = await pool.holders();
+    const { receipt, peer } = await pool.run(async ({ connection }) => ({
+      ...(await connection.call('deleteKey', { handle })),
+      peer: connection.peer,
+    }));
+    const statement = readStoreReceipt(receipt, peer);
+    const everywhere =
+      statement.type === 'deletion' &&
+      statement.handle === handle &&
+      statement.notReached.length === 0 &&
+      holders?.every((id) => statement.erased.includes(id)) === true;
+    return { receipt: Buffer.from(receipt).toString('base64'), everywhere };
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+    warn('hsm-key-not-erased', { store: store.id, handle, error: error.code });
+    return undefined;
+  }
+}
+
+const ORPHAN_RETRY_MS = 3_600_000;
+const PAGE = 10;
+
+/** Deletes the key that the HSMs generated for a KMS key whose creation then failed, or that they missed the deletion of. */
+export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StoreParts): Promise<void> {
+  const { storeId, keyId } = timer;
+  const id = assertDefined(parseKeyId(keyId), 'key id');
+  if ((await keys.get(timer, id)) !== undefined) return;
+  const stored = await parts.keyStores.get(timer, storeId);
+  if (stored === undefined) return;
+  if (!isConnected(stored.value)) {
+    const due = parts.clock.now() + ORPHAN_RETRY_MS;
+    return parts.rows.commit(parts.timers.dropOrphanAt(stored.value, keyId, due));
+  }
+  const pool = await parts.connections.pool(stored.value);
+  await pool.run(async ({ connection }) => {
+    const { keys: found } = await connection.call('findKeys', { label: keyId, after: '', limit: PAGE });
+    for (const { handle } of found) await connection.call('deleteKey', { handle });
+  });
+}

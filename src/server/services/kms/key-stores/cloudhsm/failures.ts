@@ -1,0 +1,80 @@
+/**
+ * Errors of key stores in HSM clusters, and the ConnectionErrorCode of AWS for each (KMS API reference,
+ * "CustomKeyStoresListEntry").
+ */
+
+import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
+import { HsmError, type HsmErrorCode } from '../../../../../keys/hsm/protocol/errors.ts';
+import { invalidCiphertext, invalidState, keyUnavailable } from '../../errors.ts';
+
+export interface ConnectionFailure {
+  readonly code: ConnectionErrorCodeType;
+  /** Whether a retry may succeed: the tenant may unlock an HSM, or the host start one. */
+  readonly passing: boolean;
+  readonly message: string;
+}
+
+/** If HSMs fail for several reasons, the first one in this order is reported. */
+const meanings: readonly (readonly [HsmErrorCode, ConnectionErrorCodeType, passing: boolean])[] = [
+  ['wrong-credential', 'INVALID_CREDENTIALS', false],
+  ['too-many-tries', 'USER_LOCKED_OUT', true],
+  ['user-not-found', 'USER_NOT_FOUND', false],
+  ['user-logged-in', 'USER_LOGGED_IN', false],
+  // The HSM at this address belongs to another customer or cluster.
+  ['untrusted', 'INTERNAL_ERROR', false],
+  // No HSM of the cluster is active: they are locked, behind or halted.
+  ['state', 'INSUFFICIENT_CLOUDHSM_HSMS', true],
+  ['unavailable', 'NETWORK_ERRORS', true],
+];
+
+const INTERNAL = { code: 'INTERNAL_ERROR', passing: true } as const;
+
+/** Reduces the errors of a cluster's HSMs to the one failure that is reported to the tenant. */
+export function connectionFailure(errors: readonly HsmError[]): ConnectionFailure {
+  for (const [hsmCode, code, passing] of meanings) {
+    const error = errors.find((each) => each.code === hsmCode);
+    if (error !== undefined) return { code, passing, message: error.message };
+  }
+  const [error] = errors;
+  return error === undefined ? noHsm : { ...INTERNAL, message: error.message };
+}
+
+export const noHsm: ConnectionFailure = {
+  code: 'INSUFFICIENT_CLOUDHSM_HSMS',
+  passing: true,
+  message: 'the cluster has no HSM',
+};
+export const noCluster: ConnectionFailure = {
+  code: 'CLUSTER_NOT_FOUND',
+  passing: false,
+  message: 'the cluster was deleted',
+};
+export const noCredential: ConnectionFailure = {
+  code: 'INVALID_CREDENTIALS',
+  passing: false,
+  message:
+    'the last disconnect discarded the password: let an administrator set a new one, and pass it to UpdateCustomKeyStore',
+};
+
+/** Returns whether the error concerns the user rather than the HSM. If so, no other HSM is tried. */
+export const isRefusal = (error: unknown): error is HsmError =>
+  error instanceof HsmError && ['wrong-credential', 'user-not-found', 'user-logged-in'].includes(error.code);
+
+/** The store is not connected, or was disconnected meanwhile. */
+export class NotConnected extends HsmError {
+  constructor() {
+    super('state', 'the store is not connected');
+  }
+}
+
+/**
+ * Converts an HSM error to the KMS error for the caller. The message includes the cause, because for keys in custom key
+ * stores this is "a general failure with many possible causes" (KMS API reference, "KMSInvalidStateException").
+ */
+export function keyUseError(error: unknown, keyArn: string): unknown {
+  if (!(error instanceof HsmError)) return error;
+  if (error.code === 'invalid-ciphertext') return invalidCiphertext();
+  if (error instanceof NotConnected) return keyUnavailable(keyArn);
+  if (error.code === 'refused') return error;
+  return invalidState(`${keyArn} cannot be used, because of its custom key store: ${error.message}.`);
+}

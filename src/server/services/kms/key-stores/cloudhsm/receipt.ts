@@ -1,0 +1,15 @@
+/**
+ * Verifies receipts of the HSMs of a key store. They must chain to the key in the certificate of its cluster, because
+ * the customer's CA may have signed others.
+ */
+import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
+import { untrusted } from '../../../../../keys/hsm/protocol/chain.ts';
+import { readFamilyReceipt, type Statement } from '../../../../../keys/hsm/protocol/receipts.ts';
+
+/** Verifies a receipt from an HSM that `connectToHsm` has authenticated. Throws HsmError `untrusted`. */
+export function readStoreReceipt(receipt: Uint8Array, { clusterId, clusterKeys }: HsmPeer): Statement {
+  const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');
+  if (statement.clusterId !== clusterId)
+    throw untrusted(`the receipt is from cluster ${statement.clusterId}`);
+  return statement;
+}

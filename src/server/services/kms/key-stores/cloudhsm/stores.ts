@@ -1,0 +1,24 @@
+/** The services that custom key stores in HSM clusters use. `server/` composes them. */
+import type { Clock } from '../../../../../base/clock.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import type { ServiceEvents } from '../../events.ts';
+import type { HsmClusters } from '../../hsm-clusters.ts';
+import type { KeyStores } from '../../key-stores.ts';
+import type { Timers } from '../../timers.ts';
+import type { Connections } from './connections.ts';
+import type { Credentials } from './credentials.ts';
+import type { Warn } from './pool.ts';
+
+export interface StoreParts {
+  readonly rows: Rows;
+  readonly keyStores: KeyStores;
+  readonly clusters: HsmClusters;
+  readonly credentials: Credentials;
+  readonly connections: Connections;
+  readonly events: ServiceEvents;
+  readonly timers: Pick<Timers, 'connectAt' | 'disconnectAt' | 'dropOrphanAt'>;
+  readonly clock: Clock;
+  readonly warn: Warn;
+  /** Makes deleted rows unrecoverable from the store. */
+  erase(): Promise<void>;
+}

@@ -1,0 +1,49 @@
+/** Ciphertexts of keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). */
+import { hash } from 'node:crypto';
+import { GCM_TAG_SIZE } from '../../../../../base/crypto/gcm.ts';
+import { HEADER_SIZE, NAME_SIZE } from '../../../../../keys/engine/protocol/ciphertext.ts';
+
+/** The values that a proxy returns for an encryption, and needs for the decryption. */
+export interface OuterLayer {
+  readonly metadata: Buffer;
+  readonly iv: Buffer;
+  readonly ciphertext: Buffer;
+  readonly tag: Buffer;
+}
+
+const MAX_METADATA = 20;
+const IV_SIZES = [12, 16];
+/** The engine's tag, and a plaintext of 1 to 4,096 bytes. */
+const [MIN_INNER, MAX_INNER] = [1 + GCM_TAG_SIZE, 4096 + GCM_TAG_SIZE];
+
+/** Returns whether all sizes are ones that the format allows. */
+export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): boolean =>
+  metadata.length <= MAX_METADATA &&
+  IV_SIZES.includes(iv.length) &&
+  ciphertext.length >= MIN_INNER &&
+  ciphertext.length <= MAX_INNER &&
+  tag.length === GCM_TAG_SIZE;
+
+/** The context is hashed, because it can be longer than the 8,192 bytes that a proxy must accept. */
+export const associatedData = (header: Uint8Array, context: Uint8Array): Buffer =>
+  Buffer.concat([header, hash('sha256', context, 'buffer')]);
+
+/** `header` is the key's name and the engine's nonce. */
+export const encodeCiphertext = (header: Uint8Array, { metadata, iv, ciphertext, tag }: OuterLayer): Buffer =>
+  Buffer.concat([header, Buffer.of(metadata.length, iv.length), metadata, iv, ciphertext, tag]);
+
+/** Returns undefined if the blob is malformed or does not begin with `name`. */
+export function parseCiphertext(name: Uint8Array, bytes: Uint8Array): OuterLayer | undefined {
+  const blob = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  if (!blob.subarray(0, NAME_SIZE).equals(name)) return undefined;
+  const metadataAt = HEADER_SIZE + 2;
+  const ivAt = metadataAt + (blob[HEADER_SIZE] ?? 0);
+  const ciphertextAt = ivAt + (blob[HEADER_SIZE + 1] ?? 0);
+  const layer = {
+    metadata: blob.subarray(metadataAt, ivAt),
+    iv: blob.subarray(ivAt, ciphertextAt),
+    ciphertext: blob.subarray(ciphertextAt, -GCM_TAG_SIZE),
+    tag: blob.subarray(-GCM_TAG_SIZE),
+  };
+  return hasValidSizes(layer) ? layer : undefined;
+}

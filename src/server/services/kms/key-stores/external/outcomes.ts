@@ -1,0 +1,69 @@
+/** The outcomes of this node's calls to proxies, for its metrics, alerts and log. They decide no request. */
+import type { Clock } from '../../../../../base/clock.ts';
+import type { Log } from '../../../../../base/wire/process-log.ts';
+import type { ExternalStoreRecord } from '../../external-store.ts';
+import { type FailureKind, failureKinds, ProxyFailure } from './failures.ts';
+
+/** A store whose latest call failed counts as failing for this long. */
+const FAILING_MS = 15 * 60_000;
+const LOG_INTERVAL_MS = 60_000;
+
+export class ProxyOutcomes {
+  /** The number of calls by outcome, since the start. */
+  readonly counts = new Map<FailureKind | 'ok', number>(
+    ['ok' as const, ...failureKinds].map((each) => [each, 0]),
+  );
+  readonly #clock: Clock;
+  readonly #warn: Log;
+  /** The time of the failure, by the id of each store whose latest call failed. */
+  readonly #failed = new Map<string, number>();
+  /** The time of the latest line in the log, by account. */
+  readonly #logged = new Map<string, number>();
+
+  constructor(clock: Clock, warn: Log) {
+    this.#clock = clock;
+    this.#warn = warn;
+  }
+
+  /** Returns whether the latest use of one of the store's keys failed recently, other than by a refusal. */
+  isFailing(storeId: string): boolean {
+    return this.#clock.now() - (this.#failed.get(storeId) ?? Number.NEGATIVE_INFINITY) < FAILING_MS;
+  }
+
+  /** Counts the outcome of `work`, and passes it on. */
+  async ofHealthCheck<T>(store: ExternalStoreRecord, work: Promise<T>): Promise<T> {
+    try {
+      const result = await work;
+      this.#count('ok');
+      return result;
+    } catch (error) {
+      if (error instanceof ProxyFailure) this.#report(store, error);
+      throw error;
+    }
+  }
+
+  /** Like `ofHealthCheck`, and also records whether the store is failing. */
+  async ofKeyUse<T>(store: ExternalStoreRecord, work: Promise<T>): Promise<T> {
+    try {
+      const result = await this.ofHealthCheck(store, work);
+      this.#failed.delete(store.id);
+      return result;
+    } catch (error) {
+      if (error instanceof ProxyFailure && !error.isRefusal) this.#failed.set(store.id, this.#clock.now());
+      throw error;
+    }
+  }
+
+  #count(outcome: FailureKind | 'ok'): void {
+    this.counts.set(outcome, (this.counts.get(outcome) ?? 0) + 1);
+  }
+
+  #report({ account, id, endpoint }: ExternalStoreRecord, failure: ProxyFailure): void {
+    this.#count(failure.kind);
+    const now = this.#clock.now();
+    if (failure.isRefusal || now - (this.#logged.get(account) ?? 0) < LOG_INTERVAL_MS) return;
+    this.#logged.set(account, now);
+    const facts = { account, store: id, endpoint, kind: failure.kind, detail: failure.message };
+    this.#warn('a call to the proxy of an external key store failed', facts);
+  }
+}

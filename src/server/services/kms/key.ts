@@ -1,0 +1,166 @@
+/**
+ * A KMS key is stored as one authenticated row of table `key`, `<account>/<region>/<key id>`. A key is a keyset:
+ * versions of material with id and state, one of them current. Rotation adds a version.
+ */
+
+import type { KeyKind } from '../../../base/aws/key-specs.ts';
+import {
+  type AccountId,
+  type AccountRegion,
+  accountRegionPrefix,
+  type KeyId,
+  keyArn,
+  type MaterialId,
+  type Region,
+} from '../../../base/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import { defineTable } from '../../platform/database/table.ts';
+
+export interface Material {
+  readonly id: MaterialId;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** Material that is pending rotation was imported and is not yet permanently associated with the key. */
+  readonly state: 'CURRENT' | 'NON_CURRENT' | 'PENDING_ROTATION';
+  /** Absent on the first material, and on one that is pending rotation. */
+  readonly rotation?: { readonly type: 'AUTOMATIC' | 'ON_DEMAND'; readonly date: number };
+  /** Present if and only if the key's origin is EXTERNAL. */
+  readonly imported?: ImportedMaterial;
+}
+
+export interface ImportedMaterial {
+  /** False from its deletion or expiry until the same material is imported again. */
+  readonly present: boolean;
+  /** When it expires, milliseconds since the epoch; absent when it does not. */
+  readonly validTo?: number;
+  readonly description?: string;
+}
+
+export interface Rotation {
+  readonly enabled: boolean;
+  readonly periodInDays: number;
+  /** When the next automatic rotation is due, milliseconds since the epoch; kept while disabled. */
+  readonly next: number;
+}
+
+export interface Tag {
+  readonly TagKey: string;
+  readonly TagValue: string;
+}
+
+/** `PendingReplicaDeletion`: a primary key that is to be deleted once its replicas are. */
+export type StoredKeyState =
+  | 'Enabled'
+  | 'Disabled'
+  | 'PendingDeletion'
+  | 'PendingReplicaDeletion'
+  | 'PendingImport';
+/** A key is Unavailable while its custom key store is not connected: that is never stored with the key. */
+export type KeyState = StoredKeyState | 'Unavailable';
+export type KeyOrigin = 'AWS_KMS' | 'EXTERNAL' | 'AWS_CLOUDHSM' | 'EXTERNAL_KEY_STORE';
+
+/** The Regions of a multi-Region key's primary key and replicas. */
+export interface RelatedRegions {
+  readonly primary: Region;
+  /** In alphabetical order. */
+  readonly replicas: readonly Region[];
+}
+
+/** Where the material of a key in a custom key store is. */
+export interface KeyStorePlacement {
+  /** The id of the custom key store. */
+  readonly id: string;
+  /** The handle of the key in the HSMs. */
+  readonly handle: string;
+  /** The lineage of the material, which is the same for every copy in HSMs. */
+  readonly lineage: string;
+  /**
+   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later contain it.
+   */
+  readonly heldSince: number;
+}
+
+/** The members common to keys of all families. */
+export interface KeyFacts {
+  readonly id: KeyId;
+  readonly account: AccountId;
+  readonly region: Region;
+  readonly manager: 'CUSTOMER' | 'AWS';
+  readonly description: string;
+  readonly created: number;
+  readonly origin: KeyOrigin;
+  /** Present if and only if the key's origin is AWS_CLOUDHSM. */
+  readonly inStore?: KeyStorePlacement;
+  /** The ids of store and external key. Present if and only if the key's origin is EXTERNAL_KEY_STORE. */
+  readonly inExternalStore?: { readonly id: string; readonly xksKeyId: string };
+  readonly multiRegion: boolean;
+  /** Present for a multi-Region key that was replicated: related-keys.ts, `regionsOf`. */
+  readonly regions?: RelatedRegions;
+  /** The stored state. For the effective state, use `stateOf` in rules/key-states.ts. */
+  readonly state: StoredKeyState;
+  /** Milliseconds since the epoch; only while the state is PendingDeletion. */
+  readonly deletionDate?: number;
+  /** Days between the deletion of the last replica and its own; only while the state is PendingReplicaDeletion. */
+  readonly deletionWindow?: number;
+  /** Present once the HSMs may have erased the material. The deletion can then no longer be cancelled. */
+  readonly isDeletionFinal?: true;
+  /** Oldest first. */
+  readonly materials: readonly Material[];
+  readonly rotation: Rotation;
+  readonly onDemandRotations: number;
+  readonly policy: string;
+  readonly tags: readonly Tag[];
+  /** How many grants it has. Absent: none. */
+  readonly grants?: number;
+}
+
+/** A union discriminated by key spec and usage, so that code that overlooks a family does not compile. */
+export type KeyRecord = KeyFacts & KeyKind;
+
+export const keyTable = defineTable<KeyRecord>({
+  name: 'key',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** Returns whether deletion is scheduled, including for a primary key that still waits for its replicas. */
+export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
+  state === 'PendingDeletion' || state === 'PendingReplicaDeletion';
+
+/** Returns the id of the key's custom key store, of either type, or undefined if it has none. */
+export const storeIdOf = (key: KeyRecord): string | undefined => (key.inStore ?? key.inExternalStore)?.id;
+
+/** Returns the table and id of a key's row. */
+export const keyRowId = (accountRegion: AccountRegion, id: KeyId): string =>
+  accountRegionPrefix(accountRegion) + id;
+
+/** Caches the ARN for each version of a key's row, since every call uses it for look-ups. */
+const arns = new WeakMap<KeyRecord, string>();
+/** Returns the key ARN, which is computed once per record. */
+export function arnOf(key: KeyRecord): string {
+  const known = arns.get(key);
+  if (known !== undefined) return known;
+  const arn = keyArn(key, key.id);
+  arns.set(key, arn);
+  return arn;
+}
+
+/** Returns the material that new ciphertexts use. Throws TypeError if the key has none. */
+export function currentMaterial(key: KeyRecord): Material {
+  const material = currentMaterialIfAny(key);
+  if (material === undefined) throw new TypeError(`key ${key.id} has no current material`);
+  return material;
+}
+
+/** Returns the current material, or undefined if the key awaits its first import. */
+export function currentMaterialIfAny(key: KeyRecord): Material | undefined {
+  // `find` is slow on frozen arrays in V8, so loop.
+  for (const material of key.materials) if (material.state === 'CURRENT') return material;
+  return undefined;
+}

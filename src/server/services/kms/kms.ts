@@ -1,0 +1,75 @@
+/** The dependencies of KMS operations. */
+
+import type { Call } from '../../../base/aws/call.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { Log } from '../../../base/wire/process-log.ts';
+import type { Views } from '../../platform/audit/views/views.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { Aliases } from './aliases.ts';
+import type { Recipients } from './attestation/recipients.ts';
+import type { ImportBackend, KeyBackend, MaterialGenerator, StoreBackend } from './backend.ts';
+import type { ServiceEvents } from './events.ts';
+import type { Grants } from './grants.ts';
+import type { HsmClusters } from './hsm-clusters.ts';
+import type { ImportKeys } from './import-keys.ts';
+import type { KeyQuota } from './key-quota.ts';
+import type { XksProxies } from './key-stores/external/proxies.ts';
+import type { KeyStores } from './key-stores.ts';
+import type { Keys } from './keys.ts';
+import type { Materials } from './materials.ts';
+import type { RequestQuotas } from './request-quotas.ts';
+import type { Timers } from './timers.ts';
+
+export type KmsCall = Call<RowsChange>;
+
+/** Users and roles in key policies: stored by unique id, shown by ARN (server/platform/auth/directory/principal-ids.ts). */
+export interface Principals {
+  /** Rejects with MalformedPolicyDocument for a user or role that does not exist. */
+  toIds(policy: string): Promise<string>;
+  toArns(policy: string): Promise<string>;
+  /** Returns the unique id of the account, user, role or session that an ARN names. Undefined if it does not exist. */
+  idOf(arn: string): Promise<string | undefined>;
+  /** Returns the ARN for a unique id, or the id itself if the user or role was deleted. */
+  arnOf(id: string): Promise<string>;
+}
+
+export interface Kms {
+  readonly rows: Rows;
+  readonly keys: Keys;
+  readonly keyQuota: KeyQuota;
+  /** Decides the lockout safety check. */
+  readonly authorizer: Authorizer;
+  readonly principals: Principals;
+  /** Whether callers may choose the ids of their keys. */
+  readonly takesChosenIds: boolean;
+  readonly aliases: Aliases;
+  readonly grants: Grants;
+  readonly materials: Materials;
+  /** Chooses the backend by the origin of each material. */
+  readonly backend: KeyBackend;
+  readonly generator: MaterialGenerator;
+  readonly keyStores: KeyStores;
+  readonly storeBackend: StoreBackend;
+  readonly proxies: XksProxies;
+  readonly clusters: HsmClusters;
+  readonly imports: ImportBackend;
+  readonly importKeys: ImportKeys;
+  readonly lastUsage: Views['lastUsage'];
+  readonly recipients: Recipients;
+  readonly requestQuotas: RequestQuotas;
+  readonly events: ServiceEvents;
+  readonly timers: Timers;
+  /** Returns whether the server accepts requests for the Region (the setting `regions`). */
+  serves(region: Region): boolean;
+  /** Starts jobs that were scheduled for now. */
+  wake(): void;
+  /** Returns 1 to 1,024 random bytes from the engine, in an envelope if there is a recipient. */
+  random(length: number, recipient?: Uint8Array): Promise<Uint8Array>;
+  /** Returns CMS EnvelopedData that only the recipient can open, and erases the plaintext. */
+  envelope(plaintext: Uint8Array, recipient: Uint8Array): Promise<Uint8Array>;
+  /** Makes deleted rows unrecoverable from the store. */
+  erase(): Promise<void>;
+  /** Logs a failure that does not fail the call. */
+  readonly warn: Log;
+}

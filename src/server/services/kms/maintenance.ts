@@ -1,0 +1,145 @@
+/** Handles the timers of keys. Each handler rereads its rows, so a cancelled action is not carried out. */
+
+import { assertDefined, parseKeyId } from '../../../base/ids.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { dropAlias } from './aliases.ts';
+import { putKey, replaceKey } from './change.ts';
+import { releaseExternalKey } from './external-store.ts';
+import { arnOf, currentMaterial, type KeyRecord, keyTable } from './key.ts';
+import type { StoredKey } from './keys.ts';
+import type { Kms } from './kms.ts';
+import { isReplica, regionsOf, relatedArns, relatedKeys, withoutRegion } from './related-keys.ts';
+import { dropMaterial, removeMaterial } from './remove-material.ts';
+import { deletionTimer, withScheduledDeletion } from './rules/deletion.ts';
+import { isUsableMaterial } from './rules/imported-material.ts';
+import { rotateMaterial } from './rules/rotation.ts';
+import type { ImportKeyTimer, KeyTimer, MaterialTimer } from './timers.ts';
+
+const find = async (timer: KeyTimer, kms: Kms): Promise<StoredKey | undefined> =>
+  kms.keys.get(timer, assertDefined(parseKeyId(timer.keyId), 'key id'));
+
+/** Rotates the key when it is due; a disabled key waits until it is enabled again. */
+export async function rotateWhenDue(timer: KeyTimer, kms: Kms): Promise<void> {
+  const stored = await find(timer, kms);
+  const event = kms.events.begin();
+  if (stored === undefined || stored.value.state !== 'Enabled' || isReplica(stored.value)) return;
+  const { rotation } = stored.value;
+  if (!rotation.enabled || rotation.next > event.time) return;
+  const { key, change } = await rotateMaterial(kms, stored, 'AUTOMATIC', event);
+  await kms.events.commit(joinChanges(change, kms.timers.rotateAt(key, key.rotation.next)), {
+    ...event,
+    account: key.account,
+    region: key.region,
+    name: 'RotateKey',
+    resources: [arnOf(key), ...relatedArns(key)],
+    additionalEventData: {
+      rotationType: 'AUTOMATIC',
+      previousKeyMaterialId: currentMaterial(stored.value).id,
+      currentKeyMaterialId: currentMaterial(key).id,
+    },
+  });
+}
+
+/**
+ * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its tokens, import keys,
+ * aliases, grants and its own row, but keeps its lineage.
+ */
+export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Promise<void> {
+  const stored = await find(timer, kms);
+  const event = kms.events.begin();
+  // An earlier run may have been interrupted between deleting the key and erasing it.
+  if (stored === undefined) return kms.erase();
+  const key = stored.value;
+  if (key.state !== 'PendingDeletion') return;
+  if ((key.deletionDate ?? Number.POSITIVE_INFINITY) > now) return;
+  if (key.inStore !== undefined && !key.isDeletionFinal) {
+    await makeDeletionFinal(stored, kms);
+    return destroyWhenDue(timer, now, kms);
+  }
+  const materialChanges = key.materials.map(({ id }) => dropMaterial(kms, stored, id, 'destroyed', event));
+  const materials = await Promise.all(materialChanges);
+  const importKeys = await kms.importKeys.dropAll(key);
+  const aliases = (await kms.aliases.allOfKey(key, key.id)).map((alias) => dropAlias(key, alias));
+  const grants = await kms.grants.dropAll(key);
+  const dropKey = joinChanges(
+    keyTable.delete(stored),
+    await releaseExternalKey(kms.rows, key),
+    await kms.timers.cancelRotation(kms.rows, key, event.time),
+  );
+  const related = await detachFromRelatedKeys(key, event.time, kms);
+  await kms.events.commit(joinChanges(dropKey, grants, importKeys, related, ...materials, ...aliases), {
+    ...event,
+    account: key.account,
+    region: key.region,
+    name: 'DeleteKey',
+    resources: [arnOf(key)],
+    additionalEventData: { keyMaterialIds: key.materials.map(({ id }) => id) },
+  });
+  await kms.erase();
+}
+
+/**
+ * HSMs erase material at once, even if the commit that deletes the key then fails. So this earlier commit rules out
+ * CancelKeyDeletion, or conflicts with it.
+ */
+function makeDeletionFinal(stored: StoredKey, kms: Kms): Promise<void> {
+  const key = stored.value;
+  return kms.events.commit(putKey(stored, { isDeletionFinal: true }), {
+    ...kms.events.begin(),
+    account: key.account,
+    region: key.region,
+    name: 'DeleteKeyStarted',
+    resources: [arnOf(key)],
+    additionalEventData: {},
+  });
+}
+
+/**
+ * Returns the change that removes a destroyed key from its related keys. This can start the waiting period of a primary
+ * key that was pending replica deletion.
+ */
+async function detachFromRelatedKeys(destroyed: KeyRecord, time: number, kms: Kms): Promise<RowsChange> {
+  const changes = (await relatedKeys(destroyed, kms)).map((related) => {
+    const regions = withoutRegion(regionsOf(destroyed), destroyed.region);
+    const key = { ...related.value, regions };
+    const { deletionWindow, rotation } = key;
+    if (isReplica(related.value) && !isReplica(key) && rotation.enabled)
+      return joinChanges(replaceKey(related, key), kms.timers.rotateAt(key, rotation.next));
+    if (deletionWindow === undefined || regions.replicas.length > 0) return replaceKey(related, key);
+    const scheduled = withScheduledDeletion(key, deletionWindow, time);
+    return joinChanges(replaceKey(related, scheduled), deletionTimer(scheduled, kms.timers));
+  });
+  return joinChanges(...changes);
+}
+
+/**
+ * Erases imported material that has expired by `now`, a trusted clock reading. The material has been unusable since its
+ * expiry; this makes it unrecoverable.
+ */
+export async function expireWhenDue(timer: MaterialTimer, now: number, kms: Kms): Promise<void> {
+  const stored = await find(timer, kms);
+  const material = stored?.value.materials.find(({ id }) => id === timer.materialId);
+  const isDue = material?.imported?.present === true && !isUsableMaterial(material, now);
+  // The material was already removed, with its key or by an earlier run, or reimported with another expiry.
+  if (stored === undefined || material === undefined || !isDue) return kms.erase();
+  const event = kms.events.begin();
+  const { key, change } = await removeMaterial(kms, stored, material.id, 'expired', event);
+  await kms.events.commit(change, {
+    ...event,
+    account: key.account,
+    region: key.region,
+    name: 'DeleteExpiredKeyMaterial',
+    resources: [arnOf(key)],
+    additionalEventData: { keyMaterialId: material.id },
+  });
+  await kms.erase();
+}
+
+/** Erases an import key that expired unused. */
+export async function dropImportKeyWhenDue(timer: ImportKeyTimer, kms: Kms): Promise<void> {
+  const key = { ...timer, id: assertDefined(parseKeyId(timer.keyId), 'key id') };
+  const change = await kms.importKeys.drop(key, timer.publicKeyHash);
+  if (change !== undefined) await kms.rows.commit(change);
+  await kms.erase();
+}

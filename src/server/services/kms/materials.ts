@@ -1,0 +1,154 @@
+/**
+ * Key material as stored: one row of table `material` per version, `<account>/<region>/<key id>/<material id>`, holding
+ * the token that only the engine opens. For a key in a CloudHSM key store only the location is stored, in the key's own
+ * row.
+ */
+
+import { accountRegionPrefix, assertDefined } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';
+import { encodeName, SCHEME_EXTERNAL, SCHEME_HSM } from '../../../keys/engine/protocol/ciphertext.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import type { BackupView } from '../../platform/service/platform.ts';
+import type { ExternalMaterial, HsmMaterial, MaterialHandle, TokenMaterial } from './backend.ts';
+import { materialBinding } from './backends/engine.ts';
+import { invalidState } from './errors.ts';
+import { arnOf, currentMaterial, type KeyRecord, type KeyStorePlacement, keyTable } from './key.ts';
+
+export interface MaterialRow {
+  /** Base64. */
+  readonly token: string;
+}
+
+/** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
+export const materialTable = defineTable<MaterialRow>({
+  name: 'material',
+  sinceSchema: 9,
+  secret: 'key-material',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: {
+    async binding({ id }, rows) {
+      const end = id.lastIndexOf('/');
+      const owner = await rows.get(keyTable, id.slice(0, end));
+      return owner && materialBinding(owner.value, id.slice(end + 1));
+    },
+  },
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** Returns the table and id of the row that holds a material's token. */
+export const materialRowId = (
+  key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
+  materialId: string,
+): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
+
+/** A small Buffer keeps its whole pool of 64 KiB alive, so a cached handle has copies. */
+const unpooled = (bytes: Buffer): Buffer => Buffer.alloc(bytes.length, bytes);
+
+/** Resolves key material to the handles that backends accept, synchronously if its row is cached. */
+export class Materials {
+  readonly #rows: Rows;
+  readonly #withheld: BackupView['withheldMaterial'];
+  /** Caches the decoded handle for each version of a material's row. */
+  readonly #handles = new WeakMap<MaterialRow, MaterialHandle>();
+  /** Caches the HSM handle for each version of a key's row. */
+  readonly #inStores = new WeakMap<KeyRecord, HsmMaterial>();
+
+  constructor(rows: Rows, withheld: BackupView['withheldMaterial'] = () => undefined) {
+    this.#withheld = withheld;
+    this.#rows = rows;
+  }
+
+  /** Returns the material for new ciphertexts. Until a rotation is backed up, that is the previous material. */
+  current(key: KeyRecord): MaybePromise<MaterialHandle> {
+    const found = this.find(key, this.#usableId(key));
+    return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);
+  }
+
+  /** Returns undefined if the key has no such material, or it was destroyed. */
+  find(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
+    const { origin } = key;
+    switch (origin) {
+      case 'AWS_KMS':
+      case 'EXTERNAL':
+      case 'EXTERNAL_KEY_STORE':
+        return this.#inEngine(key, materialId);
+      case 'AWS_CLOUDHSM':
+        return this.#inStore(key, assertDefined(key.inStore, 'key store of a key'), materialId);
+      default:
+        throw new TypeError(`unknown origin ${origin satisfies never}`);
+    }
+  }
+
+  #usableId(key: KeyRecord): string {
+    const { id } = currentMaterial(key);
+    const withheld = this.#withheld();
+    if (!withheld?.has(materialRowId(key, id))) return id;
+    const previous = key.materials.findLast(
+      (each) => each.state === 'NON_CURRENT' && !withheld.has(materialRowId(key, each.id)),
+    );
+    return previous?.id ?? id;
+  }
+
+  #inEngine(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
+    const rowId = materialRowId(key, materialId);
+    const cached = this.#rows.peek(materialTable, rowId);
+    if (cached !== undefined) return this.#handle(key, materialId, cached);
+    return this.#rows
+      .get(materialTable, rowId)
+      .then((stored) => stored && this.#handle(key, materialId, stored));
+  }
+
+  #handle(key: KeyRecord, materialId: string, stored: Stored<MaterialRow>): MaterialHandle {
+    const known = this.#handles.get(stored.value);
+    if (known !== undefined) return known;
+    const inEngine: TokenMaterial = {
+      backend: 'engine',
+      keyArn: arnOf(key),
+      materialId,
+      binding: unpooled(encodeBinding(materialBinding(key, materialId))),
+      token: unpooled(Buffer.from(stored.value.token, 'base64')),
+    };
+    const handle = key.origin === 'EXTERNAL_KEY_STORE' ? withExternalKey(key, inEngine) : inEngine;
+    this.#handles.set(stored.value, handle);
+    return handle;
+  }
+
+  #inStore(key: KeyRecord, inStore: KeyStorePlacement, materialId: string): HsmMaterial | undefined {
+    if (!key.materials.some(({ id }) => id === materialId)) return undefined;
+    const known = this.#inStores.get(key);
+    if (known !== undefined) return known;
+    const { account, region } = key;
+    const handle: HsmMaterial = {
+      backend: 'hsm',
+      keyArn: arnOf(key),
+      materialId,
+      store: { account, region, id: inStore.id },
+      handle: inStore.handle,
+      name: encodeName(SCHEME_HSM, { account, keyId: key.id, materialId }),
+    };
+    this.#inStores.set(key, handle);
+    return handle;
+  }
+}
+
+function withExternalKey(key: KeyRecord, inner: TokenMaterial): ExternalMaterial {
+  const { id, xksKeyId } = assertDefined(key.inExternalStore, 'external key of a key');
+  const { account, region } = key;
+  const { keyArn, materialId } = inner;
+  const name = encodeName(SCHEME_EXTERNAL, { account, keyId: key.id, materialId });
+  return { backend: 'external', keyArn, materialId, inner, store: { account, region, id }, xksKeyId, name };
+}
+
+function present(key: KeyRecord, handle: MaterialHandle | undefined): MaterialHandle {
+  // The material was deleted since the key's row was read.
+  if (handle === undefined && key.origin === 'EXTERNAL')
+    throw invalidState(`${arnOf(key)} is pending import.`);
+  if (handle === undefined) throw new Error(`the current material of key ${key.id} is not in the store`);
+  return handle;
+}

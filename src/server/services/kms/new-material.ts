@@ -1,0 +1,35 @@
+/** Stores key material that a backend has created, with the start of its lineage. */
+
+import { assertDefined, parseMaterialId } from '../../../base/ids.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { NewMaterial } from './backend.ts';
+import type { KeyRecord } from './key.ts';
+import { recordGenerated } from './lineage.ts';
+import { type MaterialRow, materialRowId, materialTable } from './materials.ts';
+
+export interface When {
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  readonly eventId: string;
+}
+
+/** Returns the branded id of new material. Throws TypeError if the backend returned a malformed one. */
+export const materialIdOf = (made: Pick<NewMaterial, 'materialId'>) =>
+  assertDefined(parseMaterialId(made.materialId), 'key material id');
+
+/** Returns the change that stores a token and its first lineage record. */
+export const putMaterial = (
+  key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
+  made: NewMaterial,
+  when: When,
+): RowsChange =>
+  joinChanges(
+    materialTable.insert(materialRowId(key, made.materialId), storedMaterial(made)),
+    recordGenerated(key, made.materialId, made.fingerprint, when),
+  );
+
+/** Converts new material to the value of its row. */
+export const storedMaterial = (made: NewMaterial): MaterialRow => ({
+  token: Buffer.from(made.token).toString('base64'),
+});

@@ -1,0 +1,28 @@
+import { aliasArn } from '../../../../base/ids.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { putNewAlias } from '../aliases.ts';
+import { bumpKeyVersion } from '../change.ts';
+import { alreadyExists } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { aliasTarget, newAliasName, requireAliasQuota } from '../rules/aliases.ts';
+
+/** KMS API reference, "CreateAlias". Not idempotent: a name that exists is refused. */
+export const createAlias = onKey('CreateAlias', {
+  key: 'TargetKeyId',
+  forms: 'id-or-arn',
+  state: 'notPendingDeletion',
+  readOnly: false,
+  audit: ['AliasName', 'TargetKeyId'],
+  alsoNeeds: ({ AliasName }, call) => [aliasTarget('kms:CreateAlias', AliasName, call)],
+  async run(input, call, key, kms) {
+    const name = newAliasName(input.AliasName);
+    const arn = aliasArn(call, name);
+    call.record.resources.push(arn);
+    if ((await kms.aliases.find(call, name)) !== undefined)
+      throw alreadyExists(`An alias with the name ${arn} already exists`);
+    await requireAliasQuota(key.value, kms);
+    const { time } = call;
+    const alias = { name, target: key.value.id, created: time, updated: time };
+    await call.commit(joinChanges(putNewAlias(call, alias), bumpKeyVersion(key)));
+  },
+});

@@ -1,0 +1,61 @@
+import { type MaterialId, parseMaterialId } from '../../../../base/ids.ts';
+import { errorOrigin } from '../../../../base/wire/process-log.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { jobTable } from '../../../platform/jobs/job-record.ts';
+import { notFound } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';
+import type { StoredKey } from '../keys.ts';
+import type { Kms } from '../kms.ts';
+import { removeMaterial } from '../remove-material.ts';
+
+/** The delay of the timer that erases the material if the process dies right after deleting it. */
+const ERASE_LATER_MS = 30_000;
+
+/** KMS API reference, "DeleteImportedKeyMaterial". If the material is not present, the call succeeds without effect. */
+export const deleteImportedKeyMaterial = onKey('DeleteImportedKeyMaterial', {
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  origins: ['EXTERNAL'],
+  state: 'any',
+  readOnly: false,
+  audit: ['KeyId', 'KeyMaterialId'],
+  async run(input, call, stored, kms) {
+    const KeyId = arnOf(stored.value);
+    const id = materialNamed(stored.value, input.KeyMaterialId);
+    if (id === undefined) return { KeyId };
+    call.record.responseElements = { keyId: KeyId, keyMaterialId: id };
+    const response = { KeyId, KeyMaterialId: id };
+    if (!isStored(stored, id)) return response;
+    const handle = await kms.materials.find(stored.value, id);
+    const { change } = await removeMaterial(kms, stored, id, 'deleted', call);
+    const later = kms.timers.eraseAt(call.time + ERASE_LATER_MS);
+    call.record.additionalEventData = { keyMaterialId: id };
+    await call.commit(joinChanges(change, later));
+    const warn = (event: string) => (error: unknown) =>
+      kms.warn(event, { key: KeyId, ...errorOrigin(error) });
+    // Evict the token again: a concurrent use may have put it back into the engine's cache.
+    if (handle !== undefined) await kms.backend.destroy(handle).catch(warn('key-material-not-evicted'));
+    await eraseNow(kms, later).catch(warn('key-material-erasure-postponed'));
+    return response;
+  },
+});
+
+/** Returns the id of the named material, or of the current one by default. Throws NotFoundException. */
+function materialNamed(key: KeyRecord, named: string | undefined): MaterialId | undefined {
+  if (named === undefined) return currentMaterialIfAny(key)?.id;
+  const id = parseMaterialId(named);
+  const found = key.materials.find((material) => material.id === id);
+  if (found === undefined) throw notFound(`Key material ${named} is not associated with ${arnOf(key)}.`);
+  return found.id;
+}
+
+const isStored = ({ value }: StoredKey, id: MaterialId): boolean =>
+  value.materials.find((material) => material.id === id)?.imported?.present === true;
+
+/** If the material cannot be erased now, the timer does it. */
+async function eraseNow(kms: Kms, { put = [] }: ReturnType<Kms['timers']['eraseAt']>): Promise<void> {
+  await kms.erase();
+  const timers = await Promise.all(put.map(({ id }) => kms.rows.get(jobTable, id)));
+  await kms.rows.commit(joinChanges(timers.filter((timer) => timer !== undefined).map(jobTable.delete)));
+}

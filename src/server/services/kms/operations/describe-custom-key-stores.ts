@@ -1,0 +1,65 @@
+import type { CustomKeyStoresListEntry } from '../../../../base/aws/shapes/kms.ts';
+import { storeNotFound, validationError } from '../errors.ts';
+import { onAccount } from '../handler.ts';
+import type { HsmClusters } from '../hsm-clusters.ts';
+import type { AnyKeyStore } from '../key-store.ts';
+import { listingIn, pageOf } from '../responses/paging.ts';
+import { isSameCertificate } from '../rules/key-stores.ts';
+
+/** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
+export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
+  readOnly: true,
+  audit: ['CustomKeyStoreId', 'CustomKeyStoreName', 'Limit', 'Marker'],
+  async run(input, call, kms) {
+    const { CustomKeyStoreId: id, CustomKeyStoreName: name } = input;
+    if (id !== undefined && name !== undefined)
+      throw validationError('CustomKeyStoreId and CustomKeyStoreName cannot both be specified.');
+    const inClusters = (await kms.keyStores.all(call)).map(({ value }) => value);
+    const all = [...inClusters, ...(await kms.keyStores.allExternal(call))].sort((a, b) =>
+      a.id < b.id ? -1 : 1,
+    );
+    const found = all.filter((store) => store.id === (id ?? store.id) && store.name === (name ?? store.name));
+    if ((id ?? name) !== undefined && found.length === 0) throw storeNotFound();
+    const { items, ...rest } = await pageOf(
+      found,
+      listingIn(call, 'custom key stores'),
+      input,
+      { default: 1000, max: 1000 },
+      (store) => store.id,
+    );
+    const present = await Promise.all(items.map((store) => withCertificates(store, kms.clusters)));
+    return { CustomKeyStores: present.map(keyStoreListEntry), ...rest };
+  },
+});
+
+/** Adds what the row does not follow: the cluster's present CA, and an expiry, which a renewal ends without a new connect. */
+async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
+  if (store.type !== 'AWS_CLOUDHSM') return store;
+  const { trustAnchor, hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};
+  const hasFailed = store.state === 'CONNECTED' && hsms.some(({ isExpired }) => isExpired);
+  return {
+    ...store,
+    ...(trustAnchor !== undefined && !isSameCertificate(trustAnchor, store.trustAnchor) && { trustAnchor }),
+    ...(hasFailed && { state: 'FAILED', error: 'INSUFFICIENT_CLOUDHSM_HSMS' }),
+  };
+}
+
+/** A custom key store as DescribeCustomKeyStores returns it. */
+const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
+  CustomKeyStoreId: store.id,
+  CustomKeyStoreName: store.name,
+  ...(store.type === 'AWS_CLOUDHSM'
+    ? { CloudHsmClusterId: store.clusterId, TrustAnchorCertificate: store.trustAnchor }
+    : {
+        XksProxyConfiguration: {
+          Connectivity: 'PUBLIC_ENDPOINT',
+          AccessKeyId: store.accessKeyId,
+          UriEndpoint: store.endpoint,
+          UriPath: store.path,
+        },
+      }),
+  ConnectionState: store.state,
+  ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
+  CreationDate: store.created,
+  CustomKeyStoreType: store.type,
+});

@@ -1,0 +1,23 @@
+import { isKeyPair } from '../../../../base/aws/key-specs.ts';
+import { notForKeySpec } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { arnOf } from '../key.ts';
+import { keySpecMembers } from '../responses/key-metadata.ts';
+
+/** KMS API reference, "GetPublicKey". It also works for a disabled key. */
+export const getPublicKey = onKey('GetPublicKey', {
+  key: 'KeyId',
+  forms: 'any',
+  state: 'enabledOrDisabled',
+  readOnly: true,
+  audit: ['KeyId'],
+  async run(_input, _call, { value: key }, kms) {
+    if (!isKeyPair(key.keySpec)) throw notForKeySpec();
+    return {
+      KeyId: arnOf(key),
+      PublicKey: await kms.generator.publicKey(await kms.materials.current(key)),
+      ...keySpecMembers(key),
+      KeyOrigin: key.origin,
+    };
+  },
+});

@@ -1,0 +1,113 @@
+import { createHash } from 'node:crypto';
+import type { ImportKeyMaterialRequest } from '../../../../base/aws/shapes/kms.ts';
+import type { MaterialId } from '../../../../base/ids.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { ImportKey, NewMaterial } from '../backend.ts';
+import { replaceKey } from '../change.ts';
+import { invalidState } from '../errors.ts';
+import { findExportReceipt } from '../export-receipts.ts';
+import { onKey } from '../handler.ts';
+import { arnOf, type ImportedMaterial, type KeyRecord } from '../key.ts';
+import type { Kms } from '../kms.ts';
+import { type ImportRecord, recordImported } from '../lineage.ts';
+import { materialRowId, materialTable } from '../materials.ts';
+import { materialIdOf, storedMaterial } from '../new-material.ts';
+import { replaceWithRelatedKeys } from '../related-keys.ts';
+import { expectedMaterial, importMaterial, requireValidTo } from '../rules/import.ts';
+import { isPermanent, withMaterial } from '../rules/imported-material.ts';
+
+/**
+ * KMS API reference, "ImportKeyMaterial". The wrapped material is never stored. A successful import consumes the import
+ * key; a failed one changes nothing.
+ */
+export const importKeyMaterial = onKey('ImportKeyMaterial', {
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  origins: ['EXTERNAL'],
+  state: 'notPendingDeletion',
+  readOnly: false,
+  conditions: { 'kms:ExpirationModel': 'ExpirationModel', 'kms:ValidTo': 'ValidTo' },
+  audit: ['KeyId', 'ValidTo', 'ExpirationModel', 'ImportType', 'KeyMaterialDescription', 'KeyMaterialId'],
+  async run(input, call, stored, kms) {
+    const key = stored.value;
+    const validTo = requireValidTo(input, call.time);
+    const expected = expectedMaterial(input, key);
+    const { importKey, spend } = await kms.importKeys.find(key, input.ImportToken, call.time);
+    const wrapped = input.EncryptedKeyMaterial;
+    const made = await importMaterial(key, importKey, wrapped, expected, kms.imports);
+    const id = materialIdOf(made);
+    requireOnePending(key, id);
+    const changed = withMaterial(key, id, importedFacts(input, key, id, validTo), call.time);
+    const arrival = await arrivalOf(wrapped, importKey, key, kms);
+    const response = { KeyId: arnOf(key), KeyMaterialId: id };
+    call.record.responseElements = { keyId: response.KeyId, keyMaterialId: id };
+    call.record.additionalEventData = {
+      keyMaterialId: id,
+      keyState: changed.state,
+      wrappedKeyMaterialSha256: arrival.record.wrappedHash,
+      wrappingKeySha256: arrival.record.publicKeyHash,
+      validTo: validTo === undefined ? null : new Date(validTo).toISOString(),
+    };
+    const isNew = !expected.existing;
+    await call.commit(
+      joinChanges(
+        isNew ? await replaceWithRelatedKeys(stored, changed, kms) : replaceKey(stored, changed),
+        await putImported(key, made, kms),
+        spend,
+        await recordImported(kms.rows, stored, made, arrival.record, arrival.holders, call),
+        await kms.timers.cancelExpiry(kms.rows, key, id, call.time),
+        validTo === undefined ? {} : kms.timers.expireAt(key, id, validTo),
+        kms.timers.eraseAt(call.time),
+      ),
+    );
+    return response;
+  },
+});
+
+/** Only one new material can be pending rotation. The message is as recorded from AWS. */
+function requireOnePending(key: KeyRecord, id: MaterialId): void {
+  const pending = key.materials.find((material) => !isPermanent(material));
+  const isNew = key.materials.every((material) => material.id !== id);
+  if (pending !== undefined && isNew)
+    throw invalidState(
+      `New key material (id: ${id}) cannot be imported into KMS key ${arnOf(key)}, because another key material ` +
+        `(id: ${pending.id}) is pending rotation.`,
+    );
+}
+
+/** A reimport keeps the previous description unless it supplies a new one. */
+function importedFacts(
+  input: ImportKeyMaterialRequest,
+  key: KeyRecord,
+  id: MaterialId,
+  validTo: number | undefined,
+): ImportedMaterial {
+  const before = key.materials.find((material) => material.id === id)?.imported?.description;
+  const description = input.KeyMaterialDescription ?? before;
+  return {
+    present: true,
+    ...(validTo === undefined ? {} : { validTo }),
+    ...(description === undefined ? {} : { description }),
+  };
+}
+
+async function arrivalOf(wrapped: Uint8Array, importKey: ImportKey, key: KeyRecord, kms: Kms) {
+  const wrappedHash = createHash('sha256').update(wrapped).digest('hex');
+  const { publicKeyHash, algorithm } = importKey;
+  const receipt = await findExportReceipt(kms.rows, key.account, wrappedHash, publicKeyHash);
+  const record: ImportRecord = {
+    wrappingAlgorithm: algorithm,
+    wrappedHash,
+    publicKeyHash,
+    receipt: receipt?.signed ?? null,
+    ...(receipt === undefined ? {} : { from: receipt.from }),
+  };
+  return { record, holders: receipt?.holders };
+}
+
+/** Returns the change that stores the token, replacing any left by an earlier import. */
+async function putImported(key: KeyRecord, made: NewMaterial, kms: Kms): Promise<RowsChange> {
+  const id = materialRowId(key, made.materialId);
+  return materialTable.upsert(id, await kms.rows.get(materialTable, id), storedMaterial(made));
+}

@@ -1,0 +1,29 @@
+import { hash } from 'node:crypto';
+import { ServiceError } from '../../../../base/errors.ts';
+import { putKey } from '../change.ts';
+import { onKey } from '../handler.ts';
+import { arnOf } from '../key.ts';
+import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
+import { policyText } from '../rules/policy-text.ts';
+
+/** KMS API reference, "PutKeyPolicy". The condition `call.replaces` is Lockholm's own: docs/internals/decisions/console.md. */
+export const putKeyPolicy = onKey('PutKeyPolicy', {
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  state: 'any',
+  readOnly: false,
+  conditions: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
+  audit: ['KeyId', 'PolicyName', 'Policy', 'BypassPolicyLockoutSafetyCheck'],
+  async run(input, call, key, kms) {
+    requirePolicyName(input.PolicyName);
+    if (call.replaces !== undefined) {
+      const current = policyText(await kms.principals.toArns(key.value.policy));
+      if (hash('sha256', current, 'base64') !== call.replaces)
+        throw new ServiceError('ConflictException', 'The key policy has changed since it was read.');
+    }
+    const policy = await newKeyPolicy(input, { arn: arnOf(key.value), key: key.value }, call, kms);
+    // A restore needs the unique ids, because a name may belong to another user or role in the backup.
+    if (policy !== input.Policy) call.record.additionalEventData = { storedPolicy: policy };
+    await call.commit(putKey(key, { policy }));
+  },
+});

@@ -1,0 +1,114 @@
+import type { ReEncryptRequest } from '../../../../base/aws/shapes/kms.ts';
+import { custom } from '../handler.ts';
+import { materialIdMember } from '../responses/material-id-member.ts';
+import {
+  type CiphertextSource,
+  findCiphertextSource,
+  requireMaterial,
+  requireUsableKey,
+  type SourceRequest,
+  sourceTarget,
+} from '../rules/ciphertext-source.ts';
+import { decryptionRequest, encryptionRequest, explainSizeLimit } from '../rules/encryption.ts';
+import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
+import { type KeyRule, requireKey } from '../rules/key-rule.ts';
+import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
+
+const destinationRule: KeyRule = { action: 'kms:ReEncryptTo', usage: 'ENCRYPT_DECRYPT', state: 'enabled' };
+
+interface Both {
+  readonly source: CiphertextSource;
+  readonly destination: FoundKey;
+}
+
+/**
+ * KMS API reference, "ReEncrypt". Both keys are authorised separately. The plaintext passes through the front only if
+ * the keys are in different backends or key stores.
+ */
+export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
+  action: 'kms:ReEncryptFrom',
+  readOnly: true,
+  audit: [
+    'SourceKeyId',
+    'DestinationKeyId',
+    'SourceEncryptionAlgorithm',
+    'DestinationEncryptionAlgorithm',
+    'SourceEncryptionContext',
+    'DestinationEncryptionContext',
+    'DryRun',
+    'DryRunModifiers',
+  ],
+  async find(input, call, kms) {
+    const source = await findCiphertextSource(asDecrypt(input), call, kms);
+    return { source, destination: await findKey(input.DestinationKeyId, 'any', call, kms) };
+  },
+  targets({ source, destination }, call) {
+    const from = sourceTarget(source, 'kms:ReEncryptFrom');
+    const to = keyTarget(destination, 'kms:ReEncryptTo', call);
+    const staysUnderKey = from.resource === to.resource;
+    return [
+      {
+        ...from,
+        subject: { ...from.subject, staysUnderKey },
+        members: {
+          'kms:EncryptionAlgorithm': 'SourceEncryptionAlgorithm',
+          'kms:EncryptionContext': 'SourceEncryptionContext',
+        },
+      },
+      {
+        ...to,
+        subject: { ...to.subject, staysUnderKey },
+        members: {
+          'kms:EncryptionAlgorithm': 'DestinationEncryptionAlgorithm',
+          'kms:EncryptionContext': 'DestinationEncryptionContext',
+        },
+      },
+    ];
+  },
+  async run(input, call, { source, destination }, kms) {
+    const {
+      SourceEncryptionAlgorithm: sourceAlgorithm = 'SYMMETRIC_DEFAULT',
+      DestinationEncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT',
+    } = input;
+    const sourceKey = requireUsableKey(source, 'ReEncryptFrom', call);
+    const stored = requireFound(destination);
+    requireKey(stored, destinationRule, algorithm, call);
+    const target = stored.value;
+    const how = encryptionRequest({ algorithm, context: input.DestinationEncryptionContext });
+    if (source.ciphertext === undefined) return throwDryRunSucceeded();
+    const from = await requireMaterial(source, sourceKey, kms);
+    const wanted = { algorithm: sourceAlgorithm, context: input.SourceEncryptionContext };
+    if (input.DryRun === true) {
+      await hideDecryptionCause(
+        kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true), call),
+        wanted.context,
+      );
+      return throwDryRunSucceeded();
+    }
+    const to = await kms.materials.current(target);
+    const opened = decryptionRequest(wanted, source.ciphertext, false);
+    const { ciphertext, uses } = await hideDecryptionCause(
+      explainSizeLimit(kms.backend.reEncrypt(from, opened, to, how, call), target, algorithm),
+      wanted.context,
+    );
+    call.record.uses.push(...uses);
+    return {
+      CiphertextBlob: ciphertext,
+      SourceKeyId: from.keyArn,
+      KeyId: to.keyArn,
+      SourceEncryptionAlgorithm: sourceAlgorithm,
+      DestinationEncryptionAlgorithm: algorithm,
+      ...materialIdMember(sourceKey, from.materialId, 'SourceKeyMaterialId'),
+      ...materialIdMember(target, to.materialId, 'DestinationKeyMaterialId'),
+      SourceKeyOrigin: sourceKey.origin,
+      DestinationKeyOrigin: target.origin,
+    };
+  },
+});
+
+const asDecrypt = (input: ReEncryptRequest): SourceRequest => ({
+  ...input,
+  KeyId: input.SourceKeyId,
+  EncryptionAlgorithm: input.SourceEncryptionAlgorithm,
+  EncryptionContext: input.SourceEncryptionContext,
+});

@@ -1,0 +1,28 @@
+import { listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
+import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../../../base/ids.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { aliasTable } from '../aliases.ts';
+import type { Kms } from '../kms.ts';
+
+const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
+
+/** Lists the aliases of all accounts and Regions. The audit commands need them, because events name keys by ARN. */
+export const findAliases = ({ rows }: Pick<Kms, 'rows'>) =>
+  operatorOperation({
+    name: 'FindAliases',
+    input: structure({}),
+    output,
+    readOnly: true,
+    audit: [],
+    run: async () => ({
+      Aliases: await Array.fromAsync(scanAll(rows, aliasTable, ''), ({ id, value }) => {
+        const [account = '', region = ''] = id.split('/');
+        const accountRegion = {
+          account: assertDefined(parseAccountId(account), 'account id'),
+          region: assertDefined(parseRegion(region), 'Region'),
+        };
+        return { Arn: aliasArn(accountRegion, value.name), KeyArn: keyArn(accountRegion, value.target) };
+      }),
+    }),
+  });

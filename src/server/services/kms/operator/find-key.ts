@@ -1,0 +1,37 @@
+/** Finds the key that an operator names, who belongs to no account: by id, ARN, alias or the alias's ARN. */
+
+import { ServiceError } from '../../../../base/errors.ts';
+import { accountRegionPrefix, aliasArn } from '../../../../base/ids.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { aliasTable } from '../aliases.ts';
+import { arnOf, type KeyRecord, keyRowId, keyTable } from '../key.ts';
+import type { StoredKey } from '../keys.ts';
+import type { Kms } from '../kms.ts';
+
+/**
+ * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to none. Rejects
+ * with NotFoundException, or with ValidationException if the name is ambiguous.
+ */
+export async function findNamedKey(name: string, { rows }: Pick<Kms, 'rows'>): Promise<StoredKey> {
+  const targets = new Set<string>();
+  if (name.includes('alias/'))
+    for await (const { id, value } of scanAll(rows, aliasTable, '')) {
+      const place = id.slice(0, -value.name.length);
+      const [account, region] = place.split('/') as [KeyRecord['account'], KeyRecord['region']];
+      if ([value.name, aliasArn({ account, region }, value.name)].includes(name))
+        targets.add(place + value.target);
+    }
+  const found: KeyRecord[] = [];
+  for await (const { value } of scanAll(rows, keyTable, ''))
+    if (value.id === name || arnOf(value) === name || targets.has(accountRegionPrefix(value) + value.id))
+      found.push(value);
+  const [key, ...more] = found;
+  const stored = key && (await rows.get(keyTable, keyRowId(key, key.id)));
+  if (stored === undefined) throw new ServiceError('NotFoundException', `There is no key ${name}.`);
+  if (more.length > 0)
+    throw new ServiceError(
+      'ValidationException',
+      `${name} names ${found.length} keys. Use the ARN of one: ${found.map(arnOf).join(', ')}`,
+    );
+  return stored;
+}

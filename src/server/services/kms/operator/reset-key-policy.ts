@@ -1,0 +1,56 @@
+import { structure, text } from '../../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { putKey } from '../change.ts';
+import { arnOf, type KeyRecord } from '../key.ts';
+import { findKeyManager } from '../key-access.ts';
+import type { Kms } from '../kms.ts';
+import { defaultKeyPolicy } from '../rules/key-policy.ts';
+import { findNamedKey } from './find-key.ts';
+
+/**
+ * Restores the default policy of a key if no principal can change its policy unconditionally. The event is committed
+ * with the change, and journalled under the account that owns the key.
+ */
+export const resetKeyPolicy = (kms: Kms) =>
+  operatorOperation({
+    name: 'ResetKeyPolicy',
+    input: structure({ Key: text }),
+    output: structure({ KeyArn: text }),
+    readOnly: false,
+    approval: {
+      async describe({ Key }) {
+        const { value: key, version } = await findNamedKey(Key, kms);
+        await requireUnmanageable(key, kms);
+        const effects = [
+          `Replace the policy of ${arnOf(key)} with the default one.`,
+          `The root of account ${key.account}, and everyone whom its IAM policies allow, can then use and delete the key.`,
+        ];
+        return { effects, accounts: [key.account], boundTo: [version] };
+      },
+    },
+    audit: ['Key'],
+    async run({ Key }, call) {
+      const stored = await findNamedKey(Key, kms);
+      const { value: key } = stored;
+      const KeyArn = arnOf(key);
+      call.record.resources.push(KeyArn);
+      await requireUnmanageable(key, kms);
+      const policy = defaultKeyPolicy(key.account);
+      call.record.additionalEventData = { policy };
+      await call.commit(putKey(stored, { policy }));
+      return { KeyArn };
+    },
+  });
+
+async function requireUnmanageable(key: KeyRecord, kms: Kms): Promise<void> {
+  const KeyArn = arnOf(key);
+  if (key.manager === 'AWS')
+    throw new ServiceError('ValidationException', `${KeyArn} is an AWS managed key, whose policy is fixed.`);
+  const manager = await findKeyManager(key, kms.rows);
+  if (manager !== undefined)
+    throw new ServiceError(
+      'ValidationException',
+      `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
+    );
+}

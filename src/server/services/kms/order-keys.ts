@@ -1,0 +1,126 @@
+/**
+ * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of an
+ * approved order may call `decrypt`, and a drill on its own copy, which drops the plaintext.
+ * It never reaches an HSM, an XKS proxy or a key of another account.
+ */
+
+import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { type AccountId, parseKeyId, parseKmsArn } from '../../../base/ids.ts';
+import { parseHeader } from '../../../keys/engine/protocol/ciphertext.ts';
+import { EngineError } from '../../../keys/engine/protocol/messages.ts';
+import { ItemWithheld, type Withholding } from '../../platform/service/disclosure.ts';
+import { holdsCredential } from './key-store.ts';
+import type { Kms } from './kms.ts';
+import { decryptionRequest } from './rules/encryption.ts';
+import { isUsableMaterial } from './rules/imported-material.ts';
+
+/** The members are those of a Decrypt request. `KeyId` is a key's ARN, and the blob is in base64. */
+export interface GivenCiphertext {
+  readonly KeyId: string;
+  readonly CiphertextBlob: string;
+  readonly EncryptionContext?: EncryptionContext;
+  readonly EncryptionAlgorithm?: 'SYMMETRIC_DEFAULT' | 'RSAES_OAEP_SHA_1' | 'RSAES_OAEP_SHA_256';
+}
+
+const statements = {
+  otherAccount: { kind: 'refused', reason: 'The key belongs to an account that the order does not name.' },
+  connectedStore: {
+    kind: 'refused',
+    reason:
+      'The key is in a custom key store, which orders never use. The store is connected, so a changed program could have it decrypt.',
+  },
+  disconnectedStore: {
+    kind: 'impossible',
+    reason:
+      'The key is in a custom key store that is disconnected, so the server cannot use it. The custody report shows who can reach the store.',
+  },
+  externalStore: {
+    kind: 'refused',
+    reason:
+      'The key is in an external key store, which orders never use. The server has the credential of its proxy, even while the store is disconnected, so a changed program could have it decrypt for as long as the proxy allows that.',
+  },
+  destroyed: {
+    kind: 'impossible',
+    reason:
+      'The key material was destroyed or has expired. The custody report shows whether a backup, a replica or an outside copy remains.',
+  },
+  undecryptable: {
+    kind: 'impossible',
+    reason: 'The ciphertext does not decrypt with this key, algorithm and encryption context.',
+  },
+} as const satisfies Record<string, Withholding>;
+
+/** Whether an obstacle is that the key material no longer exists. */
+export const isDestroyedMaterial = (obstacle: Withholding): boolean => obstacle === statements.destroyed;
+
+/** Returns the material that a ciphertext names, '' for RSA, or undefined if it is not a ciphertext of its `KeyId`. */
+export function materialIdOf(given: GivenCiphertext): string | undefined {
+  const { KeyId, CiphertextBlob, EncryptionAlgorithm = 'SYMMETRIC_DEFAULT', EncryptionContext = {} } = given;
+  if (EncryptionAlgorithm !== 'SYMMETRIC_DEFAULT')
+    return Object.keys(EncryptionContext).length === 0 ? '' : undefined;
+  const header = parseHeader(Buffer.from(CiphertextBlob, 'base64'));
+  return header && KeyId.endsWith(`:${header.account}:key/${header.keyId}`) ? header.materialId : undefined;
+}
+
+export class OrderKeys {
+  readonly #kms: Kms;
+  readonly #clock: Clock;
+
+  constructor(kms: Kms, clock: Clock) {
+    this.#kms = kms;
+    this.#clock = clock;
+  }
+
+  /** Returns why an order on `account` cannot use the material, or undefined. An empty id means the current one. */
+  async obstacle(account: AccountId, keyArn: string, materialId: string): Promise<Withholding | undefined> {
+    const found = await this.#find(account, keyArn, materialId);
+    return 'reason' in found ? found : undefined;
+  }
+
+  /** The caller MUST journal the use before it uses the plaintext. Rejects with ItemWithheld. */
+  async decrypt(
+    account: AccountId,
+    given: GivenCiphertext,
+  ): Promise<{ plaintext: Uint8Array; keyArn: string }> {
+    const { EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT', EncryptionContext: context } = given;
+    const found = await this.#find(account, given.KeyId, materialIdOf(given) ?? '');
+    if ('reason' in found) throw new ItemWithheld(found);
+    const { key, material } = found;
+    const isSymmetric = algorithm === 'SYMMETRIC_DEFAULT';
+    if (key.usage !== 'ENCRYPT_DECRYPT' || isSymmetric !== (key.keySpec === 'SYMMETRIC_DEFAULT'))
+      throw new ItemWithheld(statements.undecryptable);
+    const request = decryptionRequest(
+      { algorithm, context },
+      Buffer.from(given.CiphertextBlob, 'base64'),
+      false,
+    );
+    try {
+      const { reply, use } = await this.#kms.backend.use(material, { ...request, uncounted: true });
+      return { plaintext: reply.plaintext, keyArn: use.keyArn };
+    } catch (error) {
+      const isInvalid = error instanceof EngineError && error.code === 'invalid-ciphertext';
+      throw isInvalid ? new ItemWithheld(statements.undecryptable) : error;
+    }
+  }
+
+  async #find(account: AccountId, keyArn: string, materialId: string) {
+    const arn = parseKmsArn(keyArn);
+    if (arn?.account !== account) return statements.otherAccount;
+    const id = parseKeyId(arn.resource.slice('key/'.length));
+    const stored = id && (await this.#kms.keys.get(arn, id));
+    if (stored === undefined) return statements.destroyed;
+    const { value: key, store } = stored;
+    if (key.origin === 'EXTERNAL_KEY_STORE') return statements.externalStore;
+    if (key.origin !== 'AWS_KMS' && key.origin !== 'EXTERNAL')
+      return store?.type === 'AWS_CLOUDHSM' && !holdsCredential(store)
+        ? statements.disconnectedStore
+        : statements.connectedStore;
+    const wanted = key.materials.find((each) =>
+      materialId ? each.id === materialId : each.state === 'CURRENT',
+    );
+    const isUsable = wanted !== undefined && isUsableMaterial(wanted, this.#clock.now());
+    const material = isUsable ? await this.#kms.materials.find(key, wanted.id) : undefined;
+    return material === undefined ? statements.destroyed : { key, material };
+  }
+}

@@ -1,0 +1,31 @@
+/** Keys as a resource type. Operations find them through rules/find-key.ts, which also resolves aliases. */
+
+import type { KeyId } from '../../../base/ids.ts';
+import { keyArn } from '../../../base/ids.ts';
+import { regionalResource } from '../../platform/service/resource.ts';
+import { notFound } from './errors.ts';
+import { keyTable } from './key.ts';
+
+export const keyResource = regionalResource({
+  type: 'kms:key',
+  table: keyTable,
+  arn: (scope, id) => keyArn(scope, id as KeyId),
+  require(found, name) {
+    if (found === undefined) throw notFound(`Key '${name}' does not exist`);
+    return found;
+  },
+  tags: {
+    action: 'kms:TagResource',
+    of: ({ tags }) => tags,
+    tag: (KeyId, tags) => [
+      'TagResource',
+      { KeyId, Tags: tags.map(({ Key, Value }) => ({ TagKey: Key, TagValue: Value })) },
+    ],
+    untag: (KeyId, TagKeys) => ['UntagResource', { KeyId, TagKeys }],
+  },
+  policy: { of: ({ policy }) => policy },
+  encryptedUnder: 'none',
+  disclosure: {
+    withheld: 'Key material is never disclosed. An order can name content that is encrypted under the key.',
+  },
+});

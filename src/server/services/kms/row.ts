@@ -1,0 +1,75 @@
+/**
+ * The rows of the operation table. A row declares what the pipeline and the wrapper in behaviour.ts do before an
+ * operation's own function runs: which member names the key and in which forms, in which states and with which action
+ * it may be used, and which request parameters the journal shows.
+ */
+
+import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type { Json } from '../../../base/text/json.ts';
+import type { StoredExternalStore } from './external-store.ts';
+import type { StoredKeyStore } from './key-store.ts';
+import type { KeyForms, StoredKey } from './keys.ts';
+import type { Kms, KmsCall } from './kms.ts';
+import type { ConditionMembers, ConditionSource, KeyTarget } from './rules/condition-values.ts';
+import type { KeyRule } from './rules/key-rule.ts';
+
+export interface Common<Input> {
+  readonly action: KeyRule['action'];
+  readonly readOnly: boolean;
+  /** Input members that CloudTrail shows as request parameters. Never plaintext, ciphertext, keys or tokens. */
+  readonly audit: readonly (keyof Input & string)[];
+  /** Maps each condition key of the request to the input member that holds its value. */
+  readonly conditions?: ConditionMembers<keyof Input & string>;
+  /** Returns the permissions that the caller needs in addition to the operation's main one. */
+  alsoNeeds?(input: Input, call: KmsCall, kms: Kms): MaybePromise<readonly KeyTarget[]>;
+  /** Validates the request on its own, before the key's usage and state are checked. */
+  check?(input: Input): void;
+}
+
+/** An operation on the key that one input member names. `Usage` narrows the key that `run` receives to `usage`. */
+export interface KeyRow<Input, Output, Usage extends KeyUsageType = KeyUsageType>
+  extends Common<Input>,
+    KeyRule {
+  readonly kind: 'key';
+  readonly key: keyof Input & string;
+  readonly forms: KeyForms;
+  /** The input member that names an algorithm, which the key must support. It defaults to SYMMETRIC_DEFAULT. */
+  readonly algorithm?: keyof Input & string;
+  run(
+    input: Input,
+    call: KmsCall,
+    key: StoredKey & { readonly value: { readonly usage: Usage } },
+    kms: Kms,
+  ): MaybePromise<Output>;
+}
+
+/** An operation on the account and Region. */
+export interface AccountRow<Input, Output> extends Common<Input> {
+  readonly kind: 'account';
+  /** Returns the ARN to authorise the call against. Default: `*`. */
+  resource?(input: Input, call: KmsCall): string;
+  /** The key that a request creates, for condition keys. */
+  newKey?(input: Input, call: KmsCall): ConditionSource['newKey'];
+  run(input: Input, call: KmsCall, kms: Kms): MaybePromise<Output>;
+}
+
+/** An operation on the custom key store that CustomKeyStoreId names. */
+export interface StoreRow<Input, Output> extends Common<Input> {
+  run(input: Input, call: KmsCall, store: StoredKeyStore, kms: Kms): MaybePromise<Output>;
+  /** Runs instead of `run` if the store is an external key store. */
+  runExternal(input: Input, call: KmsCall, store: StoredExternalStore, kms: Kms): MaybePromise<Output>;
+}
+
+/** An operation that resolves its own targets. The first target has the row's `action`. */
+export interface CustomRow<Input, Output, Found> extends Common<Input> {
+  readonly kind: 'custom';
+  find(input: Input, call: KmsCall, kms: Kms): MaybePromise<Found>;
+  targets(found: Found, call: KmsCall): readonly KeyTarget[];
+  run(input: Input, call: KmsCall, found: Found, kms: Kms): MaybePromise<Output>;
+}
+
+export type KmsRow =
+  | KeyRow<Record<string, Json>, unknown>
+  | AccountRow<Record<string, Json>, unknown>
+  | CustomRow<Record<string, Json>, unknown, unknown>;

@@ -1,0 +1,174 @@
+/** The source side of Decrypt and ReEncrypt: which key and material a ciphertext names, and whether it may be used. */
+
+import type { DecryptRequest } from '../../../../base/aws/shapes/kms.ts';
+import { deniedOrMissing, ServiceError } from '../../../../base/errors.ts';
+import { type AccountId, assertDefined, keyArn, parseAccountId, parseKeyId } from '../../../../base/ids.ts';
+import {
+  type ParsedHeader,
+  parseHeader,
+  SCHEME_ENGINE,
+  SCHEME_EXTERNAL,
+  SCHEME_HSM,
+} from '../../../../keys/engine/protocol/ciphertext.ts';
+import type { MaterialHandle } from '../backend.ts';
+import { incorrectKey, invalidCiphertext, keyDoesNotExist, validationError } from '../errors.ts';
+import { arnOf, type KeyRecord } from '../key.ts';
+import { parseKeyName, type StoredKey } from '../keys.ts';
+import type { Kms, KmsCall } from '../kms.ts';
+import type { KeyTarget } from './condition-values.ts';
+import { isOutOfReach, keyNotFound } from './find-key.ts';
+import { requireKey } from './key-rule.ts';
+
+/** Decrypt's own members; ReEncrypt has the same with `Source` before some names. */
+export type SourceRequest = Pick<
+  DecryptRequest,
+  | 'CiphertextBlob'
+  | 'EncryptionContext'
+  | 'KeyId'
+  | 'EncryptionAlgorithm'
+  | 'GrantTokens'
+  | 'DryRun'
+  | 'DryRunModifiers'
+>;
+
+export interface CiphertextSource {
+  readonly request: SourceRequest;
+  /** Absent only in a dry run that ignores the ciphertext. */
+  readonly ciphertext: Uint8Array | undefined;
+  /** The header of a ciphertext of SYMMETRIC_DEFAULT. */
+  readonly header: ParsedHeader | undefined;
+  readonly arn: string;
+  readonly account: AccountId;
+  readonly key: StoredKey | undefined;
+  /** The key that the request names, when it names one. */
+  readonly named:
+    | { readonly key: StoredKey | undefined; readonly arn: string; readonly alias?: string }
+    | undefined;
+}
+
+/**
+ * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it; otherwise
+ * KeyId is required. Rejects with InvalidCiphertextException if the header is malformed.
+ */
+export async function findCiphertextSource(
+  request: SourceRequest,
+  call: KmsCall,
+  kms: Kms,
+): Promise<CiphertextSource> {
+  const ciphertext = ciphertextToUse(request);
+  if (ciphertext === undefined) {
+    const member = call.operation === 'ReEncrypt' ? 'SourceKeyId' : 'KeyId';
+    if (request.KeyId === undefined) throw validationError(`${member} is required with IGNORE_CIPHERTEXT.`);
+    const named = await findNamed(request.KeyId, call, kms);
+    return { request, ciphertext, header: undefined, named, ...named };
+  }
+  if (!isSymmetric(request)) {
+    // Ciphertexts of other algorithms name no key.
+    if (request.KeyId === undefined) throw validationError('KeyId must not be null');
+    const named = await findNamed(request.KeyId, call, kms);
+    return { request, ciphertext, header: undefined, named, ...named };
+  }
+  const named = request.KeyId === undefined ? undefined : await findCompared(request.KeyId, call, kms);
+  const header = parseHeader(ciphertext);
+  if (header === undefined) throw invalidCiphertext();
+  const account = assertDefined(parseAccountId(header.account), 'account id');
+  const id = assertDefined(parseKeyId(header.keyId), 'key id');
+  const accountRegion = { account, region: call.region };
+  // Only the row is read: the key itself is not touched before its policy allowed the call.
+  const key = await kms.keys.get(accountRegion, id);
+  return { request, ciphertext, header, named, arn: keyArn(accountRegion, id), account, key };
+}
+
+const isSymmetric = ({ EncryptionAlgorithm: algorithm }: SourceRequest): boolean =>
+  algorithm === undefined || algorithm === 'SYMMETRIC_DEFAULT';
+
+/** Resolves a KeyId that is only compared with the ciphertext's key. An invalid or unknown id counts as a mismatch. */
+async function findCompared(keyId: string, call: KmsCall, kms: Kms) {
+  try {
+    return await findNamed(keyId, call, kms);
+  } catch (error) {
+    if (error instanceof ServiceError && error.fault === 'client') return { key: undefined, arn: '' };
+    throw error;
+  }
+}
+
+async function findNamed(keyId: string, call: KmsCall, kms: Kms) {
+  const name = parseKeyName(keyId, call, 'any');
+  const { account } = name.accountRegion;
+  if (isOutOfReach(account, call)) return { key: undefined, arn: name.arn, account };
+  const key = await kms.keys.find(name);
+  // Do not reveal whether another account has the key: authorisation refuses the call.
+  if (key === undefined && account !== call.account) return { key, arn: name.arn, account };
+  if (key === undefined) throw keyNotFound(name);
+  return { key, arn: arnOf(key.value), account, ...(name.kind === 'alias' && { alias: name.alias }) };
+}
+
+/** IGNORE_CIPHERTEXT checks only the permission, and needs DryRun. */
+function ciphertextToUse(request: SourceRequest): Uint8Array | undefined {
+  const ignore = request.DryRunModifiers?.includes('IGNORE_CIPHERTEXT') ?? false;
+  if (ignore && request.DryRun !== true)
+    throw validationError('DryRunModifiers can be specified only when DryRun is set.');
+  if (ignore) return undefined;
+  if (request.CiphertextBlob === undefined)
+    throw validationError(
+      "1 validation error detected: Value null at 'ciphertextBlob' failed to satisfy constraint: Member must not be null",
+    );
+  return request.CiphertextBlob;
+}
+
+/** The phrase that replaces the ARN of a ciphertext's key in a refusal. */
+const UNNAMED_SOURCE = 'the resource associated with this ciphertext';
+
+/** Returns the target for the ciphertext's key. A refusal does not reveal the key's ARN or whether it exists. */
+export const sourceTarget = ({ arn, account, key, named }: CiphertextSource, action: string): KeyTarget => ({
+  action,
+  resource: arn,
+  account,
+  ...(key !== undefined && { policy: key.value.policy }),
+  policyIsRequired: true,
+  unnamed: UNNAMED_SOURCE,
+  // An alias of another key must not satisfy a condition for this one.
+  subject: { key: key?.value, alias: named?.arn === arn ? named.alias : undefined },
+});
+
+/** Returns the ciphertext's key. Throws if it is missing, differs from the requested key, or cannot decrypt now. */
+export function requireUsableKey(
+  source: CiphertextSource,
+  operation: 'Decrypt' | 'ReEncryptFrom',
+  call: KmsCall,
+): KeyRecord {
+  const stored = source.key;
+  // The key was destroyed, is in another Region, or never existed.
+  if (stored === undefined)
+    throw source.header === undefined
+      ? keyDoesNotExist(source.arn)
+      : deniedOrMissing(call.caller.arn, `kms:${operation}`, UNNAMED_SOURCE);
+  const key = stored.value;
+  if (source.named !== undefined && source.named.arn !== arnOf(key)) throw incorrectKey();
+  const rule = { action: `kms:${operation}`, usage: 'ENCRYPT_DECRYPT', state: 'enabled' } as const;
+  requireKey(stored, rule, source.request.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT', call);
+  return key;
+}
+
+/** Keyed by the scheme of a ciphertext. */
+const holders: Readonly<Record<number, MaterialHandle['backend']>> = {
+  [SCHEME_ENGINE]: 'engine',
+  [SCHEME_HSM]: 'hsm',
+  [SCHEME_EXTERNAL]: 'external',
+};
+
+/**
+ * Returns the material that decrypts the ciphertext. Rejects with InvalidCiphertextException if the header names
+ * unknown material or the wrong scheme.
+ */
+export async function requireMaterial(
+  source: CiphertextSource,
+  key: KeyRecord,
+  kms: Kms,
+): Promise<MaterialHandle> {
+  const { header } = source;
+  if (!isSymmetric(source.request)) return kms.materials.current(key);
+  const material = header && (await kms.materials.find(key, header.materialId));
+  if (material === undefined || material.backend !== holders[header?.scheme ?? 0]) throw invalidCiphertext();
+  return material;
+}

@@ -1,0 +1,208 @@
+/**
+ * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). The operation's row
+ * maps condition keys to members of the input.
+ */
+
+import type { Call, ConditionValues, Target } from '../../../../base/aws/call.ts';
+import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
+import type { GrantConstraints, RecipientInfo } from '../../../../base/aws/shapes/kms.ts';
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { Json } from '../../../../base/text/json.ts';
+import { type FixedKeys, OPEN } from '../../../../policy/bounds.ts';
+import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
+import { isMeasurement } from '../attestation/recipients.ts';
+import { arnOf, type KeyFacts, type KeyRecord, type Tag } from '../key.ts';
+import type { Kms } from '../kms.ts';
+import { isReplica } from '../related-keys.ts';
+import { WINDOW_DAYS } from './deletion.ts';
+import { DEFAULT_ROTATION_DAYS } from './rotation.ts';
+
+type Input = Readonly<Record<string, Json>>;
+
+/**
+ * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that describe
+ * the KMS key apply to all operations.
+ */
+export type ConditionKey = `kms:${
+  | 'BypassPolicyLockoutSafetyCheck'
+  | 'DataKeyPairSpec'
+  | 'EncapsulationAlgorithm'
+  | 'EncryptionAlgorithm'
+  | 'EncryptionContext'
+  | 'ExpirationModel'
+  | 'GranteePrincipal'
+  | 'GranteeServicePrincipal'
+  | 'GrantOperations'
+  | 'KeyAgreementAlgorithm'
+  | 'MacAlgorithm'
+  | 'MessageType'
+  | 'PrimaryRegion'
+  | 'ReplicaRegion'
+  | 'RetiringPrincipal'
+  | 'RetiringServicePrincipal'
+  | 'RotationPeriodInDays'
+  | 'ScheduleKeyDeletionPendingWindowInDays'
+  | 'SigningAlgorithm'
+  | 'ValidTo'
+  | 'WrappingAlgorithm'
+  | 'WrappingKeySpec'}`;
+
+/** Maps condition keys to the input members that hold their values. */
+export type ConditionMembers<Member extends string = string> = Readonly<
+  Partial<Record<ConditionKey, Member>>
+>;
+
+/** A target of authorisation, with the sources of its condition key values. */
+export interface KeyTarget extends Target {
+  readonly subject?: ConditionSource;
+  /** Overrides the row's `conditions` for this target. */
+  readonly members?: ConditionMembers;
+}
+
+const CONTEXT = 'kms:encryptioncontext:';
+const MAKES_DATA_KEY = /^GenerateDataKey/;
+const DISABLES_KEY = /^(?:DisableKey|ScheduleKeyDeletion)$/;
+
+const one = (value: Json | undefined): ConditionValues =>
+  value === undefined || value === null ? undefined : [value].flat().map(String);
+const omitted = (value: string): ConditionValues => Object.assign([value], { isOmitted: true } as const);
+
+type KeyTraits = Pick<KeyFacts, 'multiRegion' | 'region' | 'regions'> & {
+  readonly origin: string;
+  readonly keySpec: string;
+  readonly usage: string;
+  readonly tags: readonly Tag[];
+};
+
+const ofKey: Readonly<Record<string, (key: KeyTraits) => ConditionValues>> = {
+  'kms:keyspec': ({ keySpec }) => [keySpec],
+  'kms:customermasterkeyspec': ({ keySpec }) => [keySpec],
+  'kms:customermasterkeyusage': ({ usage }) => [usage],
+  'kms:keyusage': ({ usage }) => [usage],
+  'kms:keyorigin': ({ origin }) => [origin],
+  'kms:multiregion': ({ multiRegion }) => [String(multiRegion)],
+  'kms:multiregionkeytype': (key) => (key.multiRegion ? [isReplica(key) ? 'REPLICA' : 'PRIMARY'] : undefined),
+};
+const keyValues = new Map(Object.entries(ofKey));
+
+/** The condition keys that are the same in every request for a key. A call on a related key can change which is primary. */
+export const fixedKeyValues =
+  (key: KeyRecord): FixedKeys =>
+  (asked) => {
+    if (asked === 'aws:resourceaccount') return [key.account];
+    if (asked.startsWith('aws:resourcetag/'))
+      return tagCondition(asked, { resource: key.tags, added: undefined, removed: undefined });
+    return keyValues.has(asked) && asked !== 'kms:multiregionkeytype' ? keyValues.get(asked)?.(key) : OPEN;
+  };
+
+/**
+ * Conditions test these values if the request omits the member (KMS developer guide, "Conditions for API operation
+ * requests"). The guide's examples show that `Null` still detects two of these omissions.
+ */
+const defaults: ReadonlyMap<string, ConditionValues> = new Map([
+  ['kms:bypasspolicylockoutsafetycheck', omitted('false')],
+  ['kms:encryptionalgorithm', one('SYMMETRIC_DEFAULT')],
+  ['kms:expirationmodel', omitted('KEY_MATERIAL_EXPIRES')],
+  ['kms:messagetype', one('RAW')],
+  ['kms:rotationperiodindays', one(DEFAULT_ROTATION_DAYS)],
+  ['kms:schedulekeydeletionpendingwindowindays', one(WINDOW_DAYS.max)],
+]);
+
+export interface ConditionSource {
+  readonly key?: KeyRecord | undefined;
+  /** The properties of the key that the request would create. */
+  readonly newKey?: KeyTraits | undefined;
+  /** The alias by which the request names the key. */
+  readonly alias?: string | undefined;
+  /** Whether source and destination are the same key. For ReEncrypt only. */
+  readonly staysUnderKey?: boolean;
+  /** The constraints of the grant. For RetireGrant only. */
+  readonly constraints?: GrantConstraints | undefined;
+}
+
+/** Returns the look-up function for lower-case condition keys. The subject is empty for operations without a key. */
+export function conditionValues(
+  conditions: ConditionMembers = {},
+  input: Input,
+  { key, newKey, alias, staysUnderKey, constraints: ofGrant }: ConditionSource,
+  call: Pick<Call, 'account' | 'operation' | 'time'>,
+  kms: Kms,
+): NonNullable<Target['conditions']> {
+  // A policy can test thousands of keys, so these are computed once.
+  let members: ReadonlyMap<string, string> | undefined;
+  let context: EncryptionContext | undefined;
+  return (asked) => {
+    // Few policies test a condition key, so this work is deferred until one does.
+    members ??= new Map(Object.entries(conditions).map(([name, member]) => [name.toLowerCase(), member]));
+    const member = members.get(asked);
+    const constraints = ofGrant ?? ((input.Constraints ?? {}) as GrantConstraints);
+    // Policies give this time in seconds, whereas decoded inputs have milliseconds.
+    if (member === 'ValidTo' && typeof input.ValidTo === 'number')
+      return one(Math.floor(input.ValidTo / 1000));
+    if (member !== undefined) return one(input[member]) ?? defaults.get(asked);
+    if (asked.startsWith('kms:encryptioncontext')) {
+      context ??= encryptionContext(input, members, constraints);
+      if (asked === 'kms:encryptioncontextkeys') return tagKeys(context);
+      return asked.startsWith(CONTEXT) ? tagValues(context, asked.slice(CONTEXT.length)) : undefined;
+    }
+    if (isMeasurement(asked) && input.Recipient !== undefined)
+      return kms.recipients.measurement(input.Recipient as RecipientInfo, asked, call);
+    if (asked === 'kms:grantconstrainttype') return constraintTypes(constraints);
+    if (asked === 'kms:grantconstraintsourcearn') return one(constraints.SourceArn);
+    if (asked === 'kms:encryptionalgorithm' && MAKES_DATA_KEY.test(call.operation))
+      return defaults.get(asked);
+    if (asked === 'kms:requestalias') return one(alias);
+    if (asked === 'kms:reencryptonsamekey') return one(staysUnderKey);
+    if (asked.startsWith('aws:'))
+      return tagCondition(asked, {
+        resource: (key ?? newKey)?.tags,
+        added: input.Tags as readonly Tag[] | undefined,
+        removed: input.TagKeys as readonly string[] | undefined,
+      });
+    if (key === undefined) return newKey && keyValues.get(asked)?.(newKey);
+    if (asked === 'kms:trailingdayswithoutkeyusage')
+      return DISABLES_KEY.test(call.operation) ? idleDays(key, call.time, kms) : undefined;
+    if (asked === 'kms:resourcealiases') return aliasesOf(key, kms);
+    return keyValues.get(asked)?.(key);
+  };
+}
+
+/**
+ * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant and RetireGrant
+ * they come from the grant's constraints.
+ */
+function encryptionContext(
+  input: Input,
+  members: ReadonlyMap<string, string>,
+  { EncryptionContextEquals, EncryptionContextSubset }: GrantConstraints,
+): EncryptionContext {
+  const member = members.get('kms:encryptioncontext');
+  return member === undefined
+    ? { ...EncryptionContextSubset, ...EncryptionContextEquals }
+    : ((input[member] ?? {}) as EncryptionContext);
+}
+
+/** Returns the values of `kms:GrantConstraintType`. An empty subset is omitted, because it matches every context. */
+function constraintTypes(constraints: GrantConstraints): ConditionValues {
+  const { EncryptionContextEquals, EncryptionContextSubset } = constraints;
+  const types = [
+    ...(EncryptionContextEquals === undefined ? [] : ['EncryptionContextEquals']),
+    ...(tagKeys(EncryptionContextSubset) === undefined ? [] : ['EncryptionContextSubset']),
+  ];
+  return types.length === 0 ? undefined : types;
+}
+
+/**
+ * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. A use from
+ * before tracking began may not be the last one.
+ */
+async function idleDays(key: KeyRecord, now: number, { lastUsage }: Kms): Promise<ConditionValues> {
+  const { last, trackingStart } = await lastUsage(arnOf(key));
+  const since = Math.max(key.created, last?.time ?? 0, trackingStart);
+  return one(Math.max(0, Math.floor((now - since) / DAY_MS)));
+}
+
+async function aliasesOf(key: KeyRecord, kms: Kms): Promise<ConditionValues> {
+  const aliases = await kms.aliases.allOfKey(key, key.id);
+  return aliases.map(({ value }) => value.name);
+}

@@ -1,0 +1,29 @@
+/** The waiting period of a key that is to be deleted (KMS developer guide, "Deleting multi-Region keys"). */
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { KeyRecord } from '../key.ts';
+import { isReplica, regionsOf } from '../related-keys.ts';
+import type { Timers } from '../timers.ts';
+
+/** The limits of the waiting period in days. The default is the longest. */
+export const WINDOW_DAYS = { min: 7, max: 30 } as const;
+
+/**
+ * Returns the key with its deletion scheduled `deletionWindow` days after `time` (milliseconds since the epoch). A
+ * primary key first waits for the deletion of its replicas.
+ */
+export function withScheduledDeletion(key: KeyRecord, deletionWindow: number, time: number): KeyRecord {
+  const kept = withoutDeletion(key);
+  if (!isReplica(key) && regionsOf(key).replicas.length > 0)
+    return { ...kept, state: 'PendingReplicaDeletion', deletionWindow };
+  return { ...kept, state: 'PendingDeletion', deletionDate: time + deletionWindow * DAY_MS };
+}
+
+/** Returns the key without deletion date and waiting period. Its state is unchanged. */
+export function withoutDeletion({ deletionDate: _, deletionWindow: __, ...kept }: KeyRecord): KeyRecord {
+  return kept;
+}
+
+/** Returns the change that schedules the key's destruction, or an empty one if it has no deletion date yet. */
+export const deletionTimer = (key: KeyRecord, timers: Timers): RowsChange =>
+  key.deletionDate === undefined ? {} : timers.destroyAt(key, key.deletionDate);

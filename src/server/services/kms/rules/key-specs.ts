@@ -1,0 +1,29 @@
+/** Validates the key spec, usage and origin of CreateKey. */
+import { type KeyKind, type KeySpecRow, keyKind, keySpecs } from '../../../../base/aws/key-specs.ts';
+import type { KeySpec, KeyUsageType, OriginType } from '../../../../base/aws/shapes/kms.ts';
+import { unsupported, validationError } from '../errors.ts';
+
+/**
+ * Returns the spec and usage of a new key. Throws ValidationException where AWS does, and UnsupportedOperationException
+ * for a spec that Lockholm lacks.
+ */
+export function requireKind(spec: KeySpec, usage: KeyUsageType | undefined): KeyKind {
+  if (usage === undefined && spec !== 'SYMMETRIC_DEFAULT')
+    throw validationError(
+      'You must specify a KeyUsage value for all KMS keys except for symmetric encryption keys.',
+    );
+  const wanted = usage ?? 'ENCRYPT_DECRYPT';
+  if (!Object.hasOwn(keySpecs[spec].algorithms, wanted))
+    throw validationError(`KeyUsage ${wanted} is not compatible with KeySpec ${spec}`);
+  const kind = keyKind(spec, wanted);
+  if (kind === undefined) throw unsupported(`Keys of spec ${spec} are not supported yet.`);
+  return kind;
+}
+
+/** Throws UnsupportedOperationException if the spec does not allow this origin, or a requested multi-Region key. */
+export function requireSpecOrigin(spec: KeySpec, origin: OriginType, multiRegion: boolean): void {
+  const row: KeySpecRow = keySpecs[spec];
+  if (!row.origins.includes(origin))
+    throw unsupported(`Keys of spec ${spec} cannot have the origin ${origin}.`);
+  if (multiRegion && !row.multiRegion) throw unsupported(`Keys of spec ${spec} cannot be multi-Region keys.`);
+}

@@ -1,0 +1,63 @@
+/** Code shared by the cryptographic operations. */
+import {
+  canonicalContext,
+  type EncryptionContext,
+  textSize,
+} from '../../../../base/aws/encryption-context.ts';
+import { EngineError } from '../../../../keys/engine/protocol/messages.ts';
+import type { KeyWith, UseName, UseReply, UseRequest } from '../backend.ts';
+import { dryRunSucceeded, invalidCiphertext, validationError } from '../errors.ts';
+import type { Kms, KmsCall } from '../kms.ts';
+
+/** Uses the key's current material, and records the use in the call's event. */
+export async function useCurrentMaterial<N extends UseName>(
+  key: KeyWith<N>,
+  request: UseRequest<N>,
+  call: KmsCall,
+  kms: Kms,
+): Promise<UseReply<N>> {
+  const material = await kms.materials.current(key);
+  const used = await kms.backend.use(material, request, call);
+  call.record.uses.push(used.use);
+  return used;
+}
+
+/**
+ * Bytes of keys and values. AWS does not document its limit, which is near this. Two such contexts fit the limit on
+ * values in a request, so every new ciphertext can be decrypted and re-encrypted.
+ */
+const MAX_CONTEXT_BYTES = 8150;
+const INVALID_CONTEXT = 'Invalid EncryptionContext';
+
+/**
+ * Encodes the context of a new ciphertext, and refuses empty values and large contexts as AWS does. Decryption still
+ * accepts them, because existing ciphertexts may have them.
+ */
+export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
+  const encoded = canonicalContext(context);
+  if (context !== undefined && Object.values(context).includes('')) throw validationError(INVALID_CONTEXT);
+  if (textSize(encoded) > MAX_CONTEXT_BYTES)
+    throw validationError(
+      `${INVALID_CONTEXT}. Its keys and values can have at most ${MAX_CONTEXT_BYTES} bytes.`,
+    );
+  return encoded;
+}
+
+/** Ends a dry run that passed all checks, by throwing DryRunOperationException. */
+export function throwDryRunSucceeded(): never {
+  throw dryRunSucceeded();
+}
+
+/**
+ * Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. If the
+ * request's `context` is one that AWS refuses, the error says that instead, which depends on the request alone.
+ */
+export async function hideDecryptionCause<T>(work: Promise<T>, context?: EncryptionContext): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!(error instanceof EngineError) || error.code !== 'invalid-ciphertext') throw error;
+    encodeNewContext(context);
+    throw invalidCiphertext();
+  }
+}

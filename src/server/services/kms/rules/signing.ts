@@ -1,0 +1,23 @@
+/** Validates the message of Sign and Verify, in the same order as AWS. */
+import type { SignRequest } from '../../../../base/aws/shapes/kms.ts';
+import { messageSize } from '../../../../base/aws/signing-algorithms.ts';
+import { validationError } from '../errors.ts';
+import type { KeyRecord } from '../key.ts';
+
+type Asked = Pick<SignRequest, 'Message' | 'MessageType' | 'SigningAlgorithm'>;
+
+/** Returns the engine's input, or throws ValidationException. The caller has checked that the key has the algorithm. */
+export function signingInput({ keySpec }: KeyRecord, asked: Asked) {
+  const { Message: message, MessageType: type = 'RAW', SigningAlgorithm: algorithm } = asked;
+  const size = messageSize(algorithm, type);
+  if (size === undefined) {
+    const incompatible = namesAlgorithm(keySpec) ? `algorithm ${algorithm}` : `key spec ${keySpec}`;
+    throw validationError(`Message type ${type} is incompatible with ${incompatible}.`);
+  }
+  if (size !== 'any' && message.length !== size)
+    throw validationError(`Digest is invalid length for algorithm ${algorithm}.`);
+  return { algorithm, type, message } as const;
+}
+
+/** AWS's error names the algorithm for Ed25519 keys, whose two algorithms differ, and the key spec for all others. */
+const namesAlgorithm = (spec: KeyRecord['keySpec']): boolean => spec === 'ECC_NIST_EDWARDS25519';

@@ -1,0 +1,51 @@
+/**
+ * Tag rules of KMS: at most 50 per key, AWS's characters, no reserved prefix, no duplicate tag keys. Messages as
+ * recorded from AWS.
+ */
+
+import { isReservedTagKey, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';
+import { type AccountRegion, type KeyId, keyArn } from '../../../../base/ids.ts';
+import { tagError } from '../errors.ts';
+import type { Tag } from '../key.ts';
+import type { KeyTarget } from './condition-values.ts';
+
+const reserved = () => tagError('Tags beginning with aws: are reserved');
+const tooMany = () => tagError('Too many tags');
+
+/**
+ * Returns the kms:TagResource target that a new key with tags requires (KMS API reference, "CreateKey"). If the key has
+ * no id yet, pass a random one of the same form, which only a wildcard can match.
+ */
+export const newKeyTagTarget = (
+  tags: readonly Tag[],
+  accountRegion: AccountRegion,
+  id: KeyId,
+): readonly KeyTarget[] =>
+  tags.length === 0
+    ? []
+    : [
+        {
+          action: 'kms:TagResource',
+          resource: keyArn(accountRegion, id),
+          account: accountRegion.account,
+        },
+      ];
+
+/** Throws TagException if the tags break one of these rules. */
+export const requireValidTags = tagValidator<Tag>(
+  ({ TagKey, TagValue }) => [TagKey, TagValue],
+  [
+    ['reservedKey', reserved],
+    ['invalidText', () => tagError('Invalid tag')],
+    ['tooMany', tooMany],
+    ['duplicateKey', () => tagError('Duplicate tag keys')],
+  ],
+);
+
+/** Throws TagException if a tag key begins with `aws:`, in any case. */
+export function requireNoReservedTags(tagKeys: readonly string[]): void {
+  if (tagKeys.some(isReservedTagKey)) throw reserved();
+}
+
+/** Adds or overwrites tags, keeping the order of first appearance. Throws TagException if there are too many. */
+export const mergeTags = tagMerger<Tag>(({ TagKey }) => TagKey, tooMany);

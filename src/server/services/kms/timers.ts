@@ -1,0 +1,95 @@
+/**
+ * Durable timers for keys, material and key stores. Each method returns row writes, to be committed with the change
+ * that needs the timer. `due` is in milliseconds since the epoch.
+ */
+import type { AccountRegion } from '../../../base/ids.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { unschedule } from '../../platform/jobs/job-record.ts';
+import { schedulerOf } from '../../platform/service/jobs.ts';
+import type { KeyRecord } from './key.ts';
+import type { KeyStoreRecord } from './key-store.ts';
+
+export interface KeyTimer extends AccountRegion {
+  readonly keyId: string;
+}
+
+export interface MaterialTimer extends KeyTimer {
+  readonly materialId: string;
+}
+
+export interface ImportKeyTimer extends KeyTimer {
+  /** SHA-256 of the public key, hexadecimal. */
+  readonly publicKeyHash: string;
+}
+
+interface StoreTimer extends AccountRegion {
+  readonly storeId: string;
+}
+
+export interface AttemptTimer extends StoreTimer {
+  readonly attempt: string;
+}
+
+export interface OrphanTimer extends StoreTimer {
+  readonly keyId: string;
+}
+
+export const DESTROY = 'destroy-key';
+export const EXPIRE = 'expire-key-material';
+export const ERASE = 'erase-deleted';
+
+export interface KeyJobs {
+  'rotate-key': KeyTimer;
+  [DESTROY]: KeyTimer;
+  [EXPIRE]: MaterialTimer;
+  'drop-import-key': ImportKeyTimer;
+  [ERASE]: object;
+}
+
+export interface StoreJobs {
+  'connect-key-store': AttemptTimer;
+  'disconnect-key-store': AttemptTimer;
+  'drop-orphan-key': OrphanTimer;
+}
+
+const schedule = schedulerOf<KeyJobs & StoreJobs>();
+const ofKey = ({ account, region, id }: KeyRecord) => ({ account, region, keyId: id });
+type StoreName = Pick<KeyStoreRecord, 'account' | 'region' | 'id'>;
+const ofStore = ({ account, region, id }: StoreName) => ({ account, region, storeId: id });
+
+export type Timers = typeof timers;
+export const timers = {
+  /** Schedules a check of whether the key's rotation is due. */
+  rotateAt: (key: KeyRecord, due: number) => schedule('rotate-key', key.id, ofKey(key), due, key.account),
+  /** Removes the timer of the key's next rotation, if it has one. */
+  cancelRotation(rows: Rows, key: KeyRecord, now: number) {
+    const due = key.rotation.enabled ? key.rotation.next : now;
+    return unschedule(rows, { kind: 'rotate-key', id: key.id, payload: ofKey(key), due }, now);
+  },
+  /** Schedules the key's destruction, which happens only if its deletion is still pending. */
+  destroyAt: (key: KeyRecord, due: number) => schedule(DESTROY, key.id, ofKey(key), due),
+  /** Removes the timer of the key's deletion date, if it has one. */
+  cancelDestruction: (rows: Rows, key: KeyRecord, now: number) =>
+    unschedule(rows, { kind: DESTROY, id: key.id, payload: ofKey(key), due: key.deletionDate ?? now }, now),
+  /** Schedules a check of whether imported material has expired. */
+  expireAt: (key: KeyRecord, materialId: string, due: number) =>
+    schedule(EXPIRE, key.id, { ...ofKey(key), materialId }, due, key.account),
+  /** Removes the timer of the material's expiry, if it has one. */
+  cancelExpiry(rows: Rows, key: KeyRecord, materialId: string, now: number) {
+    const due = key.materials.find(({ id }) => id === materialId)?.imported?.validTo ?? now;
+    return unschedule(rows, { kind: EXPIRE, id: key.id, payload: { ...ofKey(key), materialId }, due }, now);
+  },
+  /** Schedules the erasure of an import key. */
+  dropImportKeyAt: (key: KeyRecord, publicKeyHash: string, due: number) =>
+    schedule('drop-import-key', key.id, { ...ofKey(key), publicKeyHash }, due),
+  /** Schedules the deletion of the HSM key for `keyId`, which happens only if that KMS key does not exist. */
+  dropOrphanAt: (store: StoreName, keyId: string, due: number) =>
+    schedule('drop-orphan-key', store.id, { ...ofStore(store), keyId }, due),
+  /** Schedules the next try to connect the store, for its current `attempt`. */
+  connectAt: (store: KeyStoreRecord, due: number) =>
+    schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
+  disconnectAt: (store: KeyStoreRecord, due: number) =>
+    schedule('disconnect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
+  /** Schedules the erasure of deleted rows from the store. */
+  eraseAt: (due: number) => schedule(ERASE, 'store', {}, due),
+};

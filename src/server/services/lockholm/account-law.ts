@@ -1,0 +1,34 @@
+/** The laws that an account says it is under. They count only in answers about that account's own data. */
+
+import { validationError } from '../../../base/errors.ts';
+import { parseLaw, unknownLaw } from '../../../custody/laws.ts';
+import { accountTable, getAccount } from '../../platform/auth/accounts.ts';
+import { noResource } from '../../platform/service/resolvers.ts';
+import { operation } from './operation.ts';
+
+export const getAccountLaw = operation('GetAccountLaw', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  run: async (_input, { account }, _, { rows }) => ({ Laws: (await getAccount(rows, account))?.laws ?? [] }),
+});
+
+export const putAccountLaw = operation('PutAccountLaw', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['Laws'],
+  async run({ Laws }, call, _, { rows }) {
+    const parsed = Laws.map((name) => {
+      const law = parseLaw(name);
+      if (law === undefined) throw validationError(`${unknownLaw(name)}.`);
+      return law;
+    });
+    const laws = [...new Set(parsed)];
+    const stored = await rows.get(accountTable, call.account);
+    if (stored === undefined) throw validationError(`There is no account ${call.account}.`);
+    await call.commit(accountTable.update(stored, { ...stored.value, laws }));
+    return { Laws: laws };
+  },
+});

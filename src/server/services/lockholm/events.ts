@@ -1,0 +1,87 @@
+/** An account's whole log: all Regions, with data events, and with filters that can be combined. */
+import type * as model from '../../../base/aws/shapes/lockholm.ts';
+import { recordOf } from '../../platform/audit/cloudtrail.ts';
+import type { ParsedEvent } from '../../platform/audit/entry.ts';
+import { type EventSummary, summarize } from '../../platform/audit/event-summary.ts';
+import { noResource } from '../../platform/service/resolvers.ts';
+import { operation } from './operation.ts';
+
+const DEFAULT_RESULTS = 50;
+const MAX_COUNTS = 2000;
+
+export const listEvents = operation('ListEvents', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: ['Filter', 'StartTime', 'EndTime'],
+  run: (input, { account }, _, { search }) =>
+    search.list(account, input, input.MaxResults ?? DEFAULT_RESULTS, (parsed) => {
+      const event = select(parsed, input.Filter);
+      return event && { ...event, Record: JSON.stringify(recordOf(parsed)) };
+    }),
+});
+
+export const countEvents = operation('CountEvents', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: ['Filter', 'StartTime', 'EndTime'],
+  async run(input, { account }, _, { search }) {
+    const counts = new Map<string, model.EventCount>();
+    const tokens = await search.visit(account, input, (parsed) => {
+      if (counts.size >= MAX_COUNTS) return 'full';
+      const event = select(parsed, input.Filter);
+      if (event === undefined) return undefined;
+      const { Time } = event;
+      const group = groupOf(event, input);
+      const id = JSON.stringify(group);
+      const { Count = 0, First = Time, Last = Time } = counts.get(id) ?? {};
+      counts.set(id, {
+        ...group,
+        Count: Count + 1,
+        First: Math.min(First, Time),
+        Last: Math.max(Last, Time),
+      });
+      return undefined;
+    });
+    return { Counts: [...counts.values()], ...tokens };
+  },
+});
+
+function groupOf(event: EventSummary, { Period, ByCaller }: model.CountEventsRequest) {
+  const { Time, Name, ErrorCode, Principal, SourceIPAddress, AccessKeyId, OperatorCredential } = event;
+  return {
+    Name,
+    ...(ErrorCode !== undefined && { ErrorCode }),
+    ...(Period !== undefined && { PeriodStart: Time - (Time % (Period * 1000)) }),
+    ...(ByCaller && {
+      Principal,
+      SourceIPAddress,
+      ...(AccessKeyId !== undefined && { AccessKeyId }),
+      ...(OperatorCredential !== undefined && { OperatorCredential }),
+    }),
+  };
+}
+
+/** Returns the summary of an event that matches every member of the filter. */
+function select(parsed: ParsedEvent, filter: model.EventFilter = {}): EventSummary | undefined {
+  const { Id, Resource, Failed, UsesKey, ...exact } = filter;
+  const event = summarize(parsed);
+  const { uses } = parsed.envelope;
+  const isMatch =
+    (Object.keys(exact) as (keyof typeof exact)[]).every(
+      (name) => exact[name] === undefined || exact[name] === event[name],
+    ) &&
+    (Id === undefined || Id === event.EventId || Id === event.RequestId) &&
+    (Failed === undefined || Failed === (event.ErrorCode !== undefined)) &&
+    (UsesKey === undefined || UsesKey === uses.length > 0) &&
+    (Resource === undefined ||
+      [...event.Resources, ...uses.map(({ key }) => key)].some((arn) => isNamedBy(arn, Resource)));
+  return isMatch ? event : undefined;
+}
+
+function isNamedBy(arn: string, name: string): boolean {
+  if (!name.startsWith('arn:')) return arn.startsWith('arn:aws:kms:') && arn.includes(`:key/${name}`);
+  const isBucket = name.startsWith('arn:aws:s3:::') && !name.includes('/');
+  return arn === name || (isBucket && arn.startsWith(`${name}/`));
+}

@@ -1,0 +1,197 @@
+/** Lockholm's own API, by which a tenant reads its log and asks custody questions: docs/internals/decisions/custody-reach.md#a-tenants-report. */
+
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { noResource } from '../../platform/service/resolvers.ts';
+import {
+  addHsmMachine,
+  cloudHsmService,
+  declareHsmMachine,
+  describeKeyBackup,
+  getHsmImage,
+  giveUpHsm,
+  giveUpHsmMachine,
+  listHsmMachines,
+  removeHsmMachine,
+  restoreHsm,
+} from '../cloudhsm/index.ts';
+import { cloudTrailService } from '../cloudtrail/index.ts';
+import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
+import { getAccountLaw, putAccountLaw } from './account-law.ts';
+import { getAccountUsage } from './account-usage.ts';
+import { countEvents, listEvents } from './events.ts';
+import { operation, type Parts } from './operation.ts';
+import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
+import { getCheckpoint, getLogProof, listLogEntries } from './proofs.ts';
+import { type CustodyOperation, Questions } from './questions.ts';
+import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
+import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
+
+export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
+
+/** An answer describes the whole account's users and roles, so it is authorised against `*`. */
+const question = <N extends CustodyOperation>(
+  name: N,
+  audit: Parameters<typeof operation<N, null>>[1]['audit'],
+) =>
+  operation(name, {
+    on: noResource,
+    accepts: 'all',
+    readOnly: true,
+    audit,
+    run: (input, { account }, _, { questions }) => questions.answer(account, name, input),
+  });
+
+export const lockholmService = defineService<Parts, Parts, keyof typeof model.operations>({
+  name: 'lockholm',
+  actionPrefix: 'lockholm',
+  model,
+  start: async ({
+    rows,
+    ledger,
+    engine,
+    use,
+    clock,
+    sessionKeys,
+    live,
+    peers,
+    audit,
+    tree,
+    hasRefusedRows,
+  }: Platform) => ({
+    consoleSessions: new ConsoleSessions({
+      rows,
+      engine,
+      clock,
+      sessionKeys,
+      isDev: live.current.dev,
+      isShared: peers !== undefined,
+    }),
+    rows,
+    ledger,
+    journal: audit.journal,
+    tree,
+    hasRefusedRows,
+    questions: new Questions(),
+    engine,
+    cloudHsm: await use(cloudHsmService),
+    ec2: await use(ec2Service),
+    search: await use(cloudTrailService),
+  }),
+  protocols: ['json'],
+  signatures: 'standard',
+  errors: {
+    ...commonFaults,
+    unsupported: (what) => new ServiceError('UnsupportedOperationException', `${what} is not supported.`),
+  },
+  tables: [],
+  resources: [],
+  operations: [
+    countEvents,
+    listEvents,
+    getCheckpoint,
+    listLogEntries,
+    getLogProof,
+    getRootRecipient,
+    putRootRecipient,
+    getAccountLaw,
+    putAccountLaw,
+    getAccountUsage,
+    getCustodianRules,
+    listOperatorActions,
+    listOrders,
+    getVolumeConnection,
+    revokeVolumeConnection,
+    addHsmMachine,
+    declareHsmMachine,
+    listHsmMachines,
+    removeHsmMachine,
+    giveUpHsmMachine,
+    giveUpHsm,
+    restoreHsm,
+    describeKeyBackup,
+    getHsmImage,
+    question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
+    question('CompareEncryption', ['SetUp']),
+    question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
+    question('ListCustodyFindings', ['After']),
+    question('ListKeyDependents', ['KeyArn']),
+    createSignInLink,
+    redeemSignInLink,
+    endConsoleSession,
+    question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
+    question('ReportCustody', ['Subject', 'After', 'Stopped']),
+  ],
+  effects: {
+    CountEvents: 'none',
+    ListEvents: 'none',
+    GetCheckpoint: 'none',
+    ListLogEntries: 'none',
+    GetLogProof: 'none',
+    GetRootRecipient: 'none',
+    // The caller can open the next root access key that the custodians create.
+    PutRootRecipient: 'account',
+    GetAccountLaw: 'none',
+    PutAccountLaw: 'none',
+    GetAccountUsage: 'none',
+    GetCustodianRules: 'none',
+    ListOperatorActions: 'none',
+    ListOrders: 'none',
+    // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing alone.
+    GetVolumeConnection: 'none',
+    RevokeVolumeConnection: 'none',
+    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one there.
+    AddHsmMachine: 'none',
+    DeclareHsmMachine: 'none',
+    ListHsmMachines: 'none',
+    RemoveHsmMachine: 'none',
+    GiveUpHsmMachine: 'none',
+    GiveUpHsm: 'none',
+    RestoreHsm: 'none',
+    DescribeKeyBackup: 'none',
+    // An image needs the recovery key and the unlock code, which the report follows in the backup itself.
+    GetHsmImage: 'none',
+    // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
+    CreateSignInLink: 'none',
+    RedeemSignInLink: 'none',
+    EndConsoleSession: 'none',
+    AskCustody: 'none',
+    CompareEncryption: 'none',
+    DescribeCustody: 'none',
+    ListCustodyFindings: 'none',
+    ListKeyDependents: 'none',
+    ExplainCustody: 'none',
+    ReportCustody: 'none',
+  },
+  atLimit: {
+    GetVolumeConnection: 'allowed',
+    PutRootRecipient: 'overdraft',
+    GiveUpHsm: 'allowed',
+    GiveUpHsmMachine: 'allowed',
+  },
+  // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
+  inConsole: [
+    ...['RedeemSignInLink', 'EndConsoleSession'],
+    ...['GetAccountLaw', 'PutAccountLaw', 'GetAccountUsage'],
+    ...[
+      'CountEvents',
+      'ListEvents',
+      'GetCheckpoint',
+      'GetCustodianRules',
+      'GetRootRecipient',
+      'ListOperatorActions',
+      'ListOrders',
+    ],
+    ...['AskCustody', 'CompareEncryption', 'DescribeCustody', 'ExplainCustody', 'ListCustodyFindings'],
+    ...['ListKeyDependents', 'ReportCustody'],
+  ],
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});

@@ -1,0 +1,21 @@
+import type * as model from '../../../base/aws/shapes/lockholm.ts';
+import type { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import type { MachineParts } from '../cloudhsm/index.ts';
+import type { LogSearch } from '../cloudtrail/index.ts';
+import type { Ec2 } from '../ec2/index.ts';
+import type { Questions } from './questions.ts';
+
+export interface Parts extends MachineParts {
+  readonly ledger: Platform['ledger'];
+  readonly questions: Questions;
+  readonly consoleSessions: ConsoleSessions;
+  readonly ec2: Ec2;
+  readonly search: LogSearch;
+  readonly journal: Platform['audit']['journal'];
+  readonly tree: Platform['tree'];
+  readonly hasRefusedRows: Platform['hasRefusedRows'];
+}
+
+export const operation = operationsOf<typeof model, Parts>();

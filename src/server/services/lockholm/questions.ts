@@ -1,0 +1,53 @@
+import type * as model from '../../../base/aws/shapes/lockholm.ts';
+import type { InputOf, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+
+export type CustodyOperation =
+  | 'AskCustody'
+  | 'CompareEncryption'
+  | 'DescribeCustody'
+  | 'ExplainCustody'
+  | 'ListCustodyFindings'
+  | 'ListKeyDependents'
+  | 'ReportCustody';
+export type CustodyInput<N extends CustodyOperation> = InputOf<typeof model, N>;
+export type CustodyOutput<N extends CustodyOperation> = OutputOf<typeof model, N>;
+export type CustodyApi = {
+  readonly [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
+};
+
+type Answerer = <N extends CustodyOperation>(
+  account: AccountId,
+  name: N,
+  input: CustodyInput<N>,
+) => Promise<CustodyOutput<N>>;
+
+/** One account cannot take all places. */
+const PER_ACCOUNT = 2;
+const AT_ONCE = 8;
+const refusal = () =>
+  new ServiceError(
+    'ThrottlingException',
+    `An account may ask ${PER_ACCOUNT} custody questions at a time. Try again later.`,
+  );
+
+/** Admits the custody questions of tenants. */
+export class Questions {
+  readonly #custody = Promise.withResolvers<Answerer>();
+  readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });
+
+  /** The report reads all services, so the server supplies it after they have started. */
+  readonly connect = this.#custody.resolve;
+
+  /** Rejects with ThrottlingException, which SDKs retry, if the account has too many open questions. */
+  async answer<N extends CustodyOperation>(
+    account: AccountId,
+    name: N,
+    input: CustodyInput<N>,
+  ): Promise<CustodyOutput<N>> {
+    const answer = await this.#custody.promise;
+    return this.#queue.run(account, () => answer(account, name, input));
+  }
+}

@@ -1,0 +1,257 @@
+/**
+ * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single thread would
+ * limit all uploads to the speed of one processor core.
+ */
+
+import { availableParallelism } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import { assertDefined } from '../../../../base/ids.ts';
+import { programFile } from '../../../../base/program-file.ts';
+import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
+import { currentParty } from '../../../../base/scheduling/party.ts';
+import { PendingCalls } from '../../../../base/wire/pending-calls.ts';
+import { release } from '../envelope/release.ts';
+import type { Sink } from '../envelope/sealed-bytes.ts';
+import { type BodyWriter, type BodyWriterOptions, createBodyWriter } from './body-writer.ts';
+import type { BodyDigests } from './digests.ts';
+import { FileSink } from './file-bytes.ts';
+
+/** A body reaches its thread through a ring of slots in shared memory. */
+const SLOTS = 4;
+const SLOT_SIZE = 256 * 1024;
+/** A thread is sent this many full slots at a time, and one account half of them. The others wait for their turn. */
+const WRITES_AT_ONCE = 16 * SLOTS;
+/** Each thread takes several MiB of memory. */
+const THREADS_MAX = 8;
+/** Bodies of at least this many bytes are written on a worker thread. */
+const LARGE = 2 ** 20;
+
+/** The path of a new file, which the thread writes itself, or a sink on the calling thread. */
+export type Destination = string | Sink;
+
+/** The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`. */
+export type BodyRequest = { readonly id: number } & (
+  | {
+      readonly do: 'create';
+      readonly options: BodyWriterOptions;
+      readonly path: string | undefined;
+      readonly memory: SharedArrayBuffer;
+    }
+  | { readonly do: 'write'; readonly start: number; readonly size: number }
+  | { readonly do: 'digests' }
+  | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
+  | { readonly do: 'abort' }
+);
+
+/** There is one reply to each request. */
+export interface BodyReply {
+  /** The number that was sent with the request. */
+  readonly call: number;
+  readonly digests?: BodyDigests;
+  readonly gmac?: string;
+  /** The next bytes for the sink of a body without a path. */
+  readonly sealed?: ArrayBuffer[];
+  readonly failure?: BodyFailure;
+}
+
+/** A system error as plain data, because an Error loses its `code` when it is sent to another thread. */
+export interface BodyFailure {
+  readonly message: string;
+  readonly code: string | undefined;
+}
+
+/** A pool of worker threads, which are started on demand. */
+export class BodyThreads {
+  readonly #threads: BodyThread[] = [];
+  readonly #max = Math.min(availableParallelism(), THREADS_MAX);
+
+  /** Returns a writer for a body of about `length` bytes. A small body stays on the calling thread. */
+  writerFor(length: number, options: BodyWriterOptions, to: Destination): BodyWriter {
+    if (length >= LARGE) return this.create(options, to);
+    return createBodyWriter(options, typeof to === 'string' ? new FileSink(to) : to);
+  }
+
+  /** Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it. */
+  create(options: BodyWriterOptions, to: Destination): BodyWriter {
+    this.#threads.splice(0, Infinity, ...this.#threads.filter((thread) => !thread.ended));
+    let thread = this.#threads.toSorted((a, b) => a.bodies - b.bodies)[0];
+    if (thread === undefined || (thread.bodies > 0 && this.#threads.length < this.#max)) {
+      thread = new BodyThread();
+      this.#threads.push(thread);
+    }
+    return new ThreadBodyWriter(thread, options, to);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.close()));
+  }
+}
+
+class BodyThread {
+  readonly writes = new FairQueue(WRITES_AT_ONCE, { slots: WRITES_AT_ONCE / 2 });
+  readonly #worker: Worker;
+  readonly #calls = new PendingCalls<BodyReply>();
+  /** The ids of the open bodies. */
+  readonly #bodies = new Set<number>();
+  readonly #memories: SharedArrayBuffer[] = [];
+  #lastId = 0;
+  ended = false;
+
+  constructor() {
+    this.#worker = new Worker(programFile('server/services/s3/content/body-worker'), {
+      execArgv: [],
+      env: {},
+      name: 'bodies',
+    });
+    this.#worker.unref();
+    this.#worker.on('message', (reply: BodyReply) => this.#settle(reply));
+    this.#worker.on('error', (error: Error) => this.#end(error));
+    this.#worker.on('exit', () => this.#end(new Error('the thread that writes bodies ended')));
+  }
+
+  get bodies(): number {
+    return this.#bodies.size;
+  }
+
+  open(): { readonly id: number; readonly memory: SharedArrayBuffer } {
+    this.#lastId += 1;
+    this.#bodies.add(this.#lastId);
+    return { id: this.#lastId, memory: this.#memories.pop() ?? new SharedArrayBuffer(SLOTS * SLOT_SIZE) };
+  }
+
+  call(request: BodyRequest): Promise<BodyReply> {
+    if (!this.#bodies.has(request.id))
+      return Promise.reject(new Error('the thread that writes bodies ended'));
+    return this.#calls.start((call) => this.#worker.postMessage([call, request]));
+  }
+
+  release(id: number, memory: SharedArrayBuffer): void {
+    // A body may be aborted after it has finished, and its memory MUST NOT enter the pool twice.
+    if (this.#bodies.delete(id)) this.#memories.push(memory);
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #settle(reply: BodyReply): void {
+    const waiting = this.#calls.take(reply.call);
+    if (reply.failure === undefined) waiting?.resolve(reply);
+    else waiting?.reject(Object.assign(new Error(reply.failure.message), { code: reply.failure.code }));
+  }
+
+  #end(error: Error): void {
+    this.ended = true;
+    this.#bodies.clear();
+    this.#calls.rejectAll(() => error);
+  }
+}
+
+class ThreadBodyWriter implements BodyWriter {
+  readonly #thread: BodyThread;
+  readonly #id: number;
+  readonly #memory: SharedArrayBuffer;
+  readonly #bytes: Buffer;
+  /** For each slot, the reply after which it can be reused. */
+  readonly #slots: Promise<unknown>[] = Array.from({ length: SLOTS }, () => Promise.resolve());
+  readonly #sink: Sink | undefined;
+  /** Settles when the sink has taken the bytes of all requests so far. */
+  #relayed: Promise<unknown> = Promise.resolve();
+  #gmac: string | undefined;
+  #slot = 0;
+  #size = 0;
+
+  constructor(thread: BodyThread, options: BodyWriterOptions, to: Destination) {
+    const { id, memory } = thread.open();
+    this.#thread = thread;
+    this.#id = id;
+    this.#memory = memory;
+    this.#bytes = Buffer.from(memory);
+    this.#sink = typeof to === 'string' ? undefined : to;
+    this.#send({ do: 'create', options, path: typeof to === 'string' ? to : undefined, memory, id });
+    // The thread has a copy of the key.
+    options.streamKey.fill(0);
+  }
+
+  write(piece: Buffer): Promise<void> | undefined {
+    const taken = this.#copy(piece);
+    return taken === piece.length && this.#size < SLOT_SIZE
+      ? undefined
+      : this.#flushAndWrite(piece.subarray(taken));
+  }
+
+  async digests(): Promise<BodyDigests> {
+    this.#flush();
+    const { digests } = await this.#thread.call({ do: 'digests', id: this.#id });
+    return digests as BodyDigests;
+  }
+
+  async finish(sealedManifest: Uint8Array): Promise<undefined> {
+    this.#gmac = (await this.#send({ do: 'finish', sealedManifest, id: this.#id })).gmac;
+    await this.#sink?.finish();
+    this.#thread.release(this.#id, this.#memory);
+  }
+
+  gmac(): string {
+    return assertDefined(this.#gmac, 'checksum');
+  }
+
+  async abort(): Promise<void> {
+    try {
+      await this.#thread.call({ do: 'abort', id: this.#id });
+    } finally {
+      this.#thread.release(this.#id, this.#memory);
+      await this.#relayed.catch(() => undefined);
+      await this.#sink?.abort();
+    }
+  }
+
+  /** Copies as much as fits into the current slot, and returns the number of bytes. */
+  #copy(piece: Buffer): number {
+    // `set` would copy into shared memory byte by byte if the offsets are not aligned.
+    const copied = piece.copy(this.#bytes, this.#slot * SLOT_SIZE + this.#size, 0, SLOT_SIZE - this.#size);
+    this.#size += copied;
+    return copied;
+  }
+
+  async #flushAndWrite(rest: Buffer): Promise<void> {
+    let left = rest;
+    do {
+      const leave = await this.#thread.writes.enter(currentParty());
+      this.#flush(leave);
+      await this.#slots[this.#slot];
+      left = left.subarray(this.#copy(left));
+    } while (this.#size === SLOT_SIZE);
+  }
+
+  /** Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it. */
+  #flush(onReply = (): void => undefined): void {
+    if (this.#size === 0) {
+      onReply();
+      return;
+    }
+    const request = { do: 'write', start: this.#slot * SLOT_SIZE, size: this.#size, id: this.#id } as const;
+    this.#slots[this.#slot] = this.#send(request, onReply);
+    this.#slot = (this.#slot + 1) % SLOTS;
+    this.#size = 0;
+  }
+
+  /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
+  #send(request: BodyRequest, onReply = (): void => undefined): Promise<BodyReply> {
+    const reply = this.#thread.call(request);
+    reply.then(onReply, onReply);
+    const sink = this.#sink;
+    if (sink === undefined) return reply;
+    const relayed = this.#relayed.then(async () => {
+      for (const memory of (await reply).sealed ?? []) {
+        const bytes = Buffer.from(memory);
+        await sink.write(bytes);
+        release(bytes);
+      }
+      return reply;
+    });
+    relayed.catch(() => undefined);
+    this.#relayed = relayed;
+    return relayed;
+  }
+}

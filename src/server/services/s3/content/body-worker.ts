@@ -1,0 +1,75 @@
+/** The thread that writes bodies for `BodyThreads`. */
+import { parentPort } from 'node:worker_threads';
+import { assertDefined } from '../../../../base/ids.ts';
+import type { Sink } from '../envelope/sealed-bytes.ts';
+import type { BodyReply, BodyRequest } from './body-threads.ts';
+import { type BodyWriter, createBodyWriter } from './body-writer.ts';
+import { FileSink } from './file-bytes.ts';
+
+interface Body {
+  readonly memory: Buffer;
+  readonly writer: BodyWriter;
+  /** For a body without a path, the sealed bytes that go into the next reply. */
+  readonly sealed: ArrayBuffer[];
+  /** Rejects after a failure, so that every later request but `abort` fails too. */
+  last: Promise<unknown>;
+}
+
+const port = assertDefined(parentPort ?? undefined, 'parentPort');
+const bodies = new Map<number, Body>();
+
+port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
+  perform(request).then(
+    (values) => port.postMessage({ call, ...values } satisfies BodyReply, values.sealed ?? []),
+    ({ message, code }: NodeJS.ErrnoException) =>
+      port.postMessage({ call, failure: { message, code } } satisfies BodyReply),
+  );
+});
+
+async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
+  if (request.do === 'create') {
+    const sealed: ArrayBuffer[] = [];
+    const sink = request.path === undefined ? collectInto(sealed) : new FileSink(request.path);
+    const writer = createBodyWriter(request.options, sink);
+    bodies.set(request.id, { memory: Buffer.from(request.memory), writer, sealed, last: Promise.resolve() });
+    return {};
+  }
+  // The sink on the other thread can fail after this thread has finished the body.
+  if (request.do === 'abort' && !bodies.has(request.id)) return {};
+  const body = assertDefined(bodies.get(request.id), 'body');
+  if (request.do === 'abort') return abort(request.id, body);
+  const step = body.last.then(() => performNext(request, body));
+  body.last = step;
+  return step;
+}
+
+async function performNext(
+  request: Exclude<BodyRequest, { do: 'create' | 'abort' }>,
+  body: Body,
+): Promise<Omit<BodyReply, 'call'>> {
+  const { writer, sealed } = body;
+  switch (request.do) {
+    case 'write':
+      await writer.write(body.memory.subarray(request.start, request.start + request.size));
+      return { sealed: sealed.splice(0) };
+    case 'digests':
+      return { digests: await writer.digests() };
+    case 'finish':
+      await writer.finish(request.sealedManifest);
+      bodies.delete(request.id);
+      return { sealed: sealed.splice(0), gmac: writer.gmac() };
+  }
+}
+
+async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply, 'call'>> {
+  bodies.delete(id);
+  await last.catch(() => undefined);
+  await writer.abort();
+  return {};
+}
+
+const collectInto = (sealed: ArrayBuffer[]): Sink => ({
+  write: async (bytes) => void sealed.push(new Uint8Array(bytes).buffer),
+  finish: async () => undefined,
+  abort: async () => undefined,
+});

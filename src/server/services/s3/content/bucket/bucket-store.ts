@@ -1,0 +1,139 @@
+/**
+ * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and only such
+ * a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
+ */
+import { randomUUID } from 'node:crypto';
+import type { Clock } from '../../../../../base/clock.ts';
+import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { coalesceRuns } from '../../../../../base/scheduling/coalesce-runs.ts';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import { isConflict } from '../../../../platform/database/conflict.ts';
+import type { Rows, RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../../platform/database/scan-all.ts';
+import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
+import { GENERATION_SIZE } from '../../envelope/binding.ts';
+import type { BodyThreads } from '../body-threads.ts';
+import type { ContentStore } from '../store.ts';
+import type { ContentBucket } from './content-bucket.ts';
+
+interface UnusedContent {
+  readonly generations: readonly string[];
+  /** Milliseconds since the epoch. */
+  readonly since: number;
+  /** Set before the first deletion. The content can then no longer be adopted. */
+  readonly isDeleting?: true;
+}
+
+/** The id is the generation of an upload, or random for released content. A restore fills a new prefix, which has none. */
+export const unusedContentTable = defineTable<UnusedContent>({
+  name: 'unused-content',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'never',
+  isDeciding: false,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+});
+
+const GENERATIONS_PER_ROW = 250;
+const DELETIONS_AT_ONCE = 8;
+
+export function bucketStore(
+  bucket: ContentBucket,
+  rows: Rows,
+  clock: Pick<Clock, 'now'>,
+  threads: BodyThreads,
+): ContentStore {
+  const unused = (id: string, generations: readonly string[]): RowsChange =>
+    unusedContentTable.insert(id, { generations, since: clock.now() });
+  // Uploads that begin at about the same time share the commit of their rows.
+  const beginning: RowsChange[] = [];
+  const commitBeginning = coalesceRuns(() => rows.commit(joinChanges(beginning.splice(0))));
+  const begin = (generation: string): Promise<void> => {
+    beginning.push(unused(generation, [generation]));
+    return commitBeginning();
+  };
+  return {
+    packs: undefined,
+    newName: () => takeRandom(GENERATION_SIZE).toString('hex'),
+    createWriter(generation, length, options) {
+      const sink = bucket.sinkFor(generation, () => begin(generation));
+      const writer = threads.writerFor(length, { ...options, ownFile: true }, sink);
+      return {
+        write: (piece) => writer.write(piece),
+        digests: () => writer.digests(),
+        gmac: () => writer.gmac(),
+        abort: () => writer.abort(),
+        finish: async (sealedManifest) => void (await writer.finish(sealedManifest)),
+      };
+    },
+    // A row from a folder's backup may name a pack, but the restore has given its content an object of its own.
+    locate: ({ generation }) => bucket.locate(generation),
+    isMissing: () => false,
+    async adopt(generation) {
+      const row = await rows.get(unusedContentTable, generation);
+      if (row !== undefined && !row.value.isDeleting) return unusedContentTable.delete(row);
+      // The upload may have ended after the deletion.
+      await rows.commit(unused(randomUUID(), [generation]));
+      throw new RestXmlError(400, 'RequestTimeout', 'The upload took more than a day. Retry it.');
+    },
+    release: (generations) =>
+      joinChanges(inGroups(generations, GENERATIONS_PER_ROW).map((group) => unused(randomUUID(), group))),
+    remove: () => undefined,
+    finishRemovals: async () => undefined,
+  };
+}
+
+export interface Collection {
+  readonly bucket: Pick<ContentBucket, 'remove'>;
+  readonly rows: Rows;
+  /** A trusted time, in milliseconds since the epoch. */
+  readonly now: number;
+  /** How long unused content is kept, in milliseconds. Transfers in progress may need it, and so may the original of a copy. */
+  readonly graceMs: number;
+  /** When the last dispute ended. The time before it does not count for `graceMs`. */
+  readonly settled: number;
+  /** Asked before each batch. The collection ends if it resolves with false. */
+  readonly mayDelete: () => Promise<boolean>;
+}
+
+/** Deletes the content that has been unused for long enough, and then its rows. */
+export async function collectUnused(collection: Collection): Promise<void> {
+  const due: Stored<UnusedContent>[] = [];
+  let count = 0;
+  for await (const row of scanAll(collection.rows, unusedContentTable, '')) {
+    if (collection.now < Math.max(row.value.since, collection.settled) + collection.graceMs) continue;
+    due.push(row);
+    count += row.value.generations.length;
+    if (count < GENERATIONS_PER_ROW) continue;
+    if (!(await deleteBatch(due.splice(0), collection))) return;
+    count = 0;
+  }
+  if (due.length > 0) await deleteBatch(due, collection);
+}
+
+async function deleteBatch(
+  due: readonly Stored<UnusedContent>[],
+  { bucket, rows, mayDelete }: Collection,
+): Promise<boolean> {
+  if (!(await mayDelete())) return false;
+  try {
+    await rows.commit(
+      joinChanges(due.map((row) => unusedContentTable.update(row, { ...row.value, isDeleting: true }))),
+    );
+    const generations = due.flatMap(({ value }) => value.generations);
+    for (const group of inGroups(generations, DELETIONS_AT_ONCE))
+      await Promise.all(group.map((generation) => bucket.remove(generation)));
+    const marked = await Promise.all(due.map(({ id }) => rows.get(unusedContentTable, id)));
+    await rows.commit(joinChanges(marked.flatMap((row) => (row ? [unusedContentTable.delete(row)] : []))));
+  } catch (error) {
+    // An upload has adopted its content at the last moment. The next collection deletes the rest.
+    if (!isConflict(error)) throw error;
+  }
+  return true;
+}
+
+const inGroups = <T>(all: readonly T[], size: number): (readonly T[])[] =>
+  Array.from({ length: Math.ceil(all.length / size) }, (_, i) => all.slice(i * size, (i + 1) * size));

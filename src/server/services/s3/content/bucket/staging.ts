@@ -1,0 +1,122 @@
+/**
+ * Collects each part of an upload before the bucket's client sees it. The client has memory for only a few parts, and
+ * slow senders would otherwise hold all of it.
+ */
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { freeSpace, spaceForContent } from '../../../../../base/files/disk-space.ts';
+import { writeWhole } from '../../../../../base/files/durable-file.ts';
+import { PART_BYTES } from '../../../../platform/bucket/upload.ts';
+
+/** Parts are copied into reusable blocks, because the garbage collector frees large buffers too late. */
+const BLOCK = 256 * 1024;
+const MAX_IDLE_BLOCKS = 192;
+
+interface StagedPart {
+  readonly blocks: Buffer[];
+  /** The bytes in `blocks`. */
+  size: number;
+  /** Has the `spooled` bytes that follow the blocks. */
+  file: FileHandle | undefined;
+  spooled: number;
+}
+
+/** Keeps incomplete parts in memory up to a limit, and beyond it in files without a name. */
+export class Staging {
+  readonly #folder: string;
+  readonly #idle: Buffer[] = [];
+  readonly #blocks = new WeakSet<ArrayBufferLike>();
+  #freeBlocks: number;
+
+  constructor(folder: string, memoryBytes: number) {
+    this.#folder = folder;
+    this.#freeBlocks = Math.floor(memoryBytes / BLOCK);
+  }
+
+  /** Yields a copy of the bytes, but pauses only between parts. Throws a full disk's error if a part fits nowhere. */
+  async *inWholeParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+    const part: StagedPart = { blocks: [], size: 0, file: undefined, spooled: 0 };
+    let wanted = PART_BYTES;
+    try {
+      for await (const chunk of chunks)
+        for (let at = 0; at < chunk.length; ) {
+          if (wanted === 0) {
+            yield* this.#drain(part);
+            // The client sends a part when it gets the first byte of the next.
+            yield Buffer.from(chunk.subarray(at, at + 1));
+            at += 1;
+            wanted = PART_BYTES - 1;
+          }
+          const piece = chunk.subarray(at, at + wanted);
+          await this.#spool(part, this.#keep(part, piece));
+          at += piece.length;
+          wanted -= piece.length;
+        }
+      yield* this.#drain(part);
+    } finally {
+      this.#freeBlocks += part.blocks.length;
+      await part.file?.close();
+    }
+  }
+
+  /** Takes back chunks that `inWholeParts` has yielded. */
+  recycle(chunks: readonly Uint8Array[]): void {
+    for (const { buffer } of chunks)
+      if (this.#blocks.has(buffer) && this.#idle.length < MAX_IDLE_BLOCKS)
+        this.#idle.push(Buffer.from(buffer));
+  }
+
+  #takeBlock(): Buffer {
+    const block = this.#idle.pop() ?? Buffer.allocUnsafeSlow(BLOCK);
+    this.#blocks.add(block.buffer);
+    return block;
+  }
+
+  /** Copies as much as the limit allows into memory, and returns the rest. */
+  #keep(part: StagedPart, piece: Uint8Array): Uint8Array {
+    let rest = piece;
+    while (rest.length > 0 && part.spooled === 0) {
+      const at = part.size % BLOCK;
+      if (at === 0 && this.#freeBlocks === 0) break;
+      if (at === 0) {
+        this.#freeBlocks -= 1;
+        part.blocks.push(this.#takeBlock());
+      }
+      const taken = rest.subarray(0, BLOCK - at);
+      part.blocks.at(-1)?.set(taken, at);
+      part.size += taken.length;
+      rest = rest.subarray(taken.length);
+    }
+    return rest;
+  }
+
+  async #spool(part: StagedPart, piece: Uint8Array): Promise<void> {
+    if (piece.length === 0) return;
+    if (spaceForContent(freeSpace(this.#folder)).bytes < piece.length)
+      throw Object.assign(new Error('the disk has no space for the parts of uploads'), { code: 'full' });
+    if (part.file === undefined) {
+      const path = join(this.#folder, randomUUID());
+      part.file = await open(path, 'wx+', 0o600);
+      await unlink(path);
+    }
+    await writeWhole(part.file, piece, part.spooled);
+    part.spooled += piece.length;
+  }
+
+  async *#drain(part: StagedPart): AsyncGenerator<Buffer> {
+    for (let block = part.blocks.shift(); block !== undefined; block = part.blocks.shift()) {
+      const size = Math.min(BLOCK, part.size);
+      this.#freeBlocks += 1;
+      part.size -= size;
+      yield block.subarray(0, size);
+    }
+    for (let at = 0; part.file !== undefined && at < part.spooled; at += BLOCK) {
+      const size = Math.min(BLOCK, part.spooled - at);
+      const { buffer, bytesRead } = await part.file.read(this.#takeBlock(), 0, size, at);
+      if (bytesRead < size) throw new Error('a staged part ends too early');
+      yield buffer.subarray(0, size);
+    }
+    part.spooled = 0;
+  }
+}

@@ -1,0 +1,134 @@
+/** Reads and writes sealed objects in the files of a folder. */
+import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { checkNotReplaced, writeWhole } from '../../../../base/files/durable-file.ts';
+import { altered, missing } from '../envelope/object-errors.ts';
+import type { PackLocation } from '../envelope/pack-location.ts';
+import type { SealedBytes, Sink, Source } from '../envelope/sealed-bytes.ts';
+
+/** A background sync starts after this many writes, so that the final sync is short. */
+const SYNC_EVERY = 16;
+const FILE_MODE = 0o600;
+
+/** If an attacker replaced the file with a pipe, opening it must not block the process. */
+export const READ_ONLY = constants.O_RDONLY | constants.O_NONBLOCK;
+
+/**
+ * Reads up to `maxBytes` bytes at offset `start`, or none if the path is not a regular file. For few bytes, a
+ * synchronous read takes less time than passing each step to the thread pool.
+ */
+export function readSmallFile(path: string, start: number, maxBytes: number): Buffer {
+  const bytes = Buffer.allocUnsafe(maxBytes);
+  const file = openSync(path, READ_ONLY);
+  try {
+    if (!fstatSync(file).isFile()) return bytes.subarray(0, 0);
+    let size = 0;
+    while (size < maxBytes) {
+      const read = readSync(file, bytes, size, maxBytes - size, start + size);
+      if (read === 0) break;
+      size += read;
+    }
+    return bytes.subarray(0, size);
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** A sealed object that has a file of its own. */
+export const inFile = (path: string): SealedBytes => ({
+  readSmall: (maxBytes) => readSmallFile(path, 0, maxBytes),
+  async open() {
+    const file = await open(path, READ_ONLY);
+    try {
+      // The inode of an open file is in memory, so this does not wait for the disk.
+      const stats = fstatSync(file.fd);
+      if (stats.isFile()) return sourceOf(file, stats.size);
+      throw altered(Buffer.from(basename(path), 'hex'), 'it is not a regular file');
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  },
+});
+
+/** A sealed object in the pack at `path`. */
+export function inPack(path: string, { at, size }: PackLocation, generation: string): SealedBytes {
+  const readSmall = (maxBytes: number): Buffer => {
+    const whole = readSmallFile(path, at, size);
+    // Zeros are a hole: compaction freed this location, but an older index still refers to it.
+    if (whole.every((byte) => byte === 0)) throw missing(Buffer.from(generation, 'hex'));
+    return whole.subarray(0, maxBytes);
+  };
+  return {
+    readSmall,
+    async open() {
+      const whole = readSmall(size);
+      return {
+        fill: async (buffer, position) => buffer.subarray(0, whole.subarray(position).copy(buffer)),
+        close: async () => undefined,
+      };
+    },
+  };
+}
+
+/** Object files never grow, so `fileSize` saves the read that would find the end. */
+const sourceOf = (file: FileHandle, fileSize: number): Source => ({
+  close: () => file.close(),
+  async fill(buffer, position) {
+    let size = 0;
+    while (size < buffer.length && position + size < fileSize) {
+      const { bytesRead } = await file.read(buffer, size, buffer.length - size, position + size);
+      if (bytesRead === 0) break;
+      size += bytesRead;
+    }
+    return buffer.subarray(0, size);
+  },
+});
+
+/** Writes a new file. After `finish`, its name is durable only once its folder is synced too. */
+export class FileSink implements Sink {
+  readonly #path: string;
+  #file: FileHandle | undefined;
+  #writes = 0;
+  #size = 0;
+  #syncing: Promise<void> | undefined;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    this.#file ??= await open(this.#path, 'wx', FILE_MODE);
+    this.#writes += 1;
+    if (this.#writes % SYNC_EVERY === 0) await this.#startSync(this.#file);
+    await writeWhole(this.#file, bytes, this.#size);
+    this.#size += bytes.length;
+  }
+
+  async finish(): Promise<void> {
+    await this.#syncing;
+    await this.#file?.datasync();
+    if (this.#file !== undefined) checkNotReplaced(this.#path, this.#file);
+    await this.#close();
+  }
+
+  async abort(): Promise<void> {
+    await this.#syncing?.catch(() => undefined);
+    await this.#close();
+    await rm(this.#path, { force: true });
+  }
+
+  /** Starts to write the data so far to the disk, while more arrives. Only one such sync runs at a time. */
+  async #startSync(file: FileHandle): Promise<void> {
+    await this.#syncing;
+    this.#syncing = file.datasync();
+    this.#syncing.catch(() => undefined);
+  }
+
+  async #close(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close();
+  }
+}

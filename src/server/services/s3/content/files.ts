@@ -1,0 +1,167 @@
+/**
+ * Object files: `objects/<first two digits>/<generation>` in the data folder. A file has no effect until a row refers
+ * to it, and its name is never reused.
+ */
+
+import { randomInt } from 'node:crypto';
+import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { checkNotReplaced, syncFolder } from '../../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../../base/files/missing-files.ts';
+import type { BackupView } from '../../../platform/service/platform.ts';
+import { GENERATION_SIZE } from '../envelope/binding.ts';
+
+const SHARDS = 256;
+const FOLDER_MODE = 0o700;
+/** This many consecutive names share a folder. That is usually more than are written concurrently. */
+const NAMES_PER_SHARD = 64;
+const NAME = /^[0-9a-f]{32}$/;
+/** Removals are limited because an object may have 10,000 files, and requests need the same small thread pool. */
+const REMOVED_AT_ONCE = 2;
+
+const shardName = (shard: number): string => shard.toString(16).padStart(2, '0');
+
+/** Names, syncs and removes object files. Removals run in the background; `close` waits for them. */
+export class ObjectFiles {
+  readonly #folder: string;
+  readonly #failed: (error: unknown) => void;
+  readonly #mayRemove: BackupView['mayRemove'];
+  readonly #shards = new Map<string, Shard>();
+  readonly #removals = new Set<Promise<void>>();
+  #named = randomInt(SHARDS * NAMES_PER_SHARD);
+
+  private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
+    this.#folder = folder;
+    this.#failed = failed;
+    this.#mayRemove = mayRemove;
+  }
+
+  /** Creates any missing folders. `failed` is called when a file cannot be removed. */
+  static async open(
+    folder: string,
+    failed: (error: unknown) => void,
+    mayRemove: BackupView['mayRemove'] = async () => true,
+  ): Promise<ObjectFiles> {
+    const shards = Array.from({ length: SHARDS }, (_, shard) => join(folder, shardName(shard)));
+    for (const path of shards) await mkdir(path, { recursive: true, mode: FOLDER_MODE });
+    await syncFolder(folder);
+    await syncFolder(join(folder, '..'));
+    return new ObjectFiles(folder, failed, mayRemove);
+  }
+
+  /**
+   * Returns a new, unpredictable generation, which is also the file name. Files written at the same time share a
+   * folder, so that one sync makes all their names durable.
+   */
+  newName(): string {
+    this.#named = (this.#named + 1) % (SHARDS * NAMES_PER_SHARD);
+    const name = takeRandom(GENERATION_SIZE);
+    name[0] = Math.floor(this.#named / NAMES_PER_SHARD);
+    return name.toString('hex');
+  }
+
+  /** Returns the path of a generation's file. Throws TypeError unless `name` is 32 hexadecimal digits. */
+  path(name: string): string {
+    if (!NAME.test(name)) throw new TypeError('an object file is named by its generation');
+    return join(this.#folder, name.slice(0, 2), name);
+  }
+
+  /** Syncs the folder of the file, which makes its name durable. */
+  sync(name: string): Promise<void> {
+    const shard = name.slice(0, 2);
+    let found = this.#shards.get(shard);
+    if (found === undefined) {
+      found = new Shard(join(this.#folder, shard));
+      this.#shards.set(shard, found);
+    }
+    return found.sync();
+  }
+
+  /** Deletes files that no row refers to, once backups have them. The next start removes any that remain. */
+  remove(names: readonly string[]): void {
+    const left = names.values();
+    const failures: unknown[] = [];
+    const removeNext = async (): Promise<void> => {
+      if (!(await this.#mayRemove())) return;
+      for (const name of left)
+        await removeFile(this.path(name)).catch((error: unknown) => failures.push(error));
+    };
+    const gone = Promise.all(Array.from({ length: Math.min(names.length, REMOVED_AT_ONCE) }, removeNext));
+    const work = gone.then(() => {
+      if (failures.length > 0) this.#failed(failures[0]);
+    });
+    this.#removals.add(work);
+    void work.finally(() => this.#removals.delete(work));
+  }
+
+  /** The names of all files. */
+  async list(): Promise<Set<string>> {
+    const names = new Set<string>();
+    for (let shard = 0; shard < SHARDS; shard++) {
+      for (const name of await readdir(join(this.#folder, shardName(shard))))
+        if (NAME.test(name)) names.add(name);
+    }
+    return names;
+  }
+
+  /** Waits for the removals that have been started. */
+  async finishRemovals(): Promise<void> {
+    await Promise.all(this.#removals);
+  }
+
+  async close(): Promise<void> {
+    await this.finishRemovals();
+    for (const shard of this.#shards.values()) await shard.close();
+  }
+}
+
+const removeFile = (path: string): Promise<void> => unlink(path).catch(ignoreMissing);
+
+/** One folder of object files. Callers that arrive during a sync share the next one. */
+class Shard {
+  readonly #path: string;
+  #handle: FileHandle | undefined;
+  #running: Promise<void> | undefined;
+  #next: Promise<void> | undefined;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  sync(): Promise<void> {
+    if (this.#next !== undefined) return this.#next;
+    if (this.#running === undefined) return this.#start();
+    const after = this.#running.catch(() => undefined);
+    this.#next = after.then(() => {
+      this.#next = undefined;
+      return this.#start();
+    });
+    return this.#next;
+  }
+
+  async close(): Promise<void> {
+    await (this.#next ?? this.#running)?.catch(() => undefined);
+    await this.#handle?.close();
+  }
+
+  #start(): Promise<void> {
+    const work = this.#sync().finally(() => {
+      if (this.#running === work) this.#running = undefined;
+    });
+    this.#running = work;
+    return work;
+  }
+
+  async #sync(): Promise<void> {
+    this.#handle ??= await open(this.#path, 'r');
+    await this.#handle.sync();
+    try {
+      checkNotReplaced(this.#path, this.#handle);
+    } catch (error) {
+      await this.#handle.close();
+      this.#handle = undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,34 @@
+/** AES-256-GCM (base/crypto/gcm.ts) for the parts of an object file. */
+import { FIXED_NONCE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../../base/crypto/gcm.ts';
+import { release } from './release.ts';
+
+export { FIXED_NONCE, GCM_TAG_SIZE as TAG_SIZE } from '../../../../base/crypto/gcm.ts';
+
+const NO_AAD = Buffer.alloc(0);
+
+/** Encrypts, and passes ciphertext and tag to `take`, which MUST copy them: their memory is released afterwards. */
+export function sealTo(
+  take: (part: Buffer) => void,
+  key: Uint8Array,
+  nonce: Uint8Array,
+  plaintext: Uint8Array,
+): void {
+  const { ciphertext, tag } = gcmEncrypt(key, nonce, NO_AAD, plaintext);
+  take(ciphertext);
+  release(ciphertext);
+  take(tag);
+}
+
+/** Encrypts with a fixed nonce, so the key MUST NOT be used for any other message. Returns ciphertext and tag. */
+export function seal(key: Uint8Array, aad: Uint8Array, plaintext: Uint8Array): Buffer {
+  const { ciphertext, tag } = gcmEncrypt(key, FIXED_NONCE, aad, plaintext);
+  return Buffer.concat([ciphertext, tag], plaintext.length + GCM_TAG_SIZE);
+}
+
+/** Decrypts a ciphertext followed by its tag. Returns undefined if the tag is wrong. */
+export const open = (
+  key: Uint8Array,
+  nonce: Uint8Array,
+  aad: Uint8Array | undefined,
+  sealed: Uint8Array,
+): Buffer | undefined => gcmOpen(key, nonce, aad ?? NO_AAD, sealed);

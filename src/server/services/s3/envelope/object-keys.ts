@@ -1,0 +1,182 @@
+/** Wraps and unwraps object keys under an S3 root, a KMS key or a customer-provided key. */
+import type { Call } from '../../../../base/aws/call.ts';
+import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
+import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import { LruCache, MIB } from '../../../../base/lru-cache.ts';
+import type { DataKeys } from '../../../platform/service/data-keys.ts';
+import type { ObjectBinding } from './binding.ts';
+import { BucketKey } from './bucket-key.ts';
+import { altered } from './object-errors.ts';
+import { ObjectKey } from './object-key.ts';
+import type { S3Roots } from './s3-root.ts';
+import { SharedDataKeys } from './shared-data-keys.ts';
+
+interface RootWrap {
+  readonly by: 's3-root';
+  readonly dataKey: string;
+  readonly objectKey: string;
+  /** Set if the encryption context of the data key has the bucket's ARN instead of the object's. */
+  readonly of?: 'bucket';
+}
+
+/** A wrapped object key as it is stored. `dataKey` and `objectKey` are ciphertexts in base64. */
+export type Wrap =
+  | RootWrap
+  | {
+      readonly by: 'kms';
+      readonly dataKey: string;
+      readonly objectKey: string;
+      readonly keyArn: string;
+      readonly materialId: string;
+      /** Set if S3 Bucket Keys are enabled: the encryption context then has the bucket's ARN. */
+      readonly of?: 'bucket';
+      /** The key of the outer layer, if the object has two layers. */
+      readonly outer?: RootWrap;
+    }
+  /** SSE-C: the client sends the wrapping key with each request, and it is never stored. */
+  | { readonly by: 'customer'; readonly objectKey: string; readonly of?: never };
+type StoredWrap = Exclude<Wrap, { readonly by: 'customer' }>;
+
+type CallFacts = Pick<Call, 'caller' | 'region'>;
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+
+/** Returns a random ETag, which reveals nothing about the content. */
+export const opaqueEtag = (): string => takeRandom(16).toString('hex');
+
+/** Wraps an object key under a customer-provided key (SSE-C). */
+export const wrapByCustomer = (key: ObjectKey, binding: ObjectBinding, customerKey: Uint8Array): Wrap => ({
+  by: 'customer',
+  objectKey: base64(key.wrap(customerKey, binding)),
+});
+
+/** Unwraps an object key under SSE-C. Returns undefined if the customer-provided key is wrong. */
+export const openByCustomer = (
+  { objectKey }: Pick<Wrap, 'objectKey'>,
+  binding: ObjectBinding,
+  customerKey: Uint8Array,
+): ObjectKey | undefined => ObjectKey.unwrap(customerKey, Buffer.from(objectKey, 'base64'), binding);
+
+const BUCKET_KEY_BYTES = 1536;
+
+/** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
+export class ObjectKeys {
+  readonly #roots: S3Roots;
+  readonly #kms: DataKeys;
+  readonly #shared = new SharedDataKeys();
+  readonly #unwrapping = new Map<string, PromiseWithResolvers<Uint8Array>[]>();
+  /** Keyed by the wrapped key. */
+  readonly #bucketKeys = new LruCache<BucketKey>({ bytes: 2 * MIB, sizeOf: () => BUCKET_KEY_BYTES });
+
+  constructor(roots: S3Roots, kms: DataKeys) {
+    this.#roots = roots;
+    this.#kms = kms;
+  }
+
+  /** Returns keys that reach KMS through `kms`. Their cache is separate, because custody reports show this one. */
+  withDataKeys(kms: DataKeys): ObjectKeys {
+    return new ObjectKeys(this.#roots, kms);
+  }
+
+  /** Wraps the key of a new object under the S3 root of the bucket's owner. The caller still has to erase `key`. */
+  async wrap(
+    key: ObjectKey,
+    binding: ObjectBinding,
+    account: AccountId,
+    context: EncryptionContext,
+  ): Promise<RootWrap> {
+    const make = () => this.#roots.generate(account, context);
+    const { plaintext, wrapped } = await this.#shared.get(account, binding.bucket, make);
+    const objectKey = base64(key.wrap(plaintext, binding));
+    return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket' };
+  }
+
+  /** Wraps an object key under a new data key from KMS. */
+  async wrapByKms(
+    key: ObjectKey,
+    binding: ObjectBinding,
+    kmsKey: string,
+    context: EncryptionContext,
+    call: CallFacts,
+  ): Promise<Extract<Wrap, { readonly by: 'kms' }>> {
+    const { plaintext, wrapped, keyArn, materialId } = await this.#kms.generate(call, kmsKey, context);
+    const objectKey = base64(key.wrap(plaintext, binding));
+    plaintext.fill(0);
+    return { by: 'kms', dataKey: base64(wrapped), keyArn, materialId, objectKey };
+  }
+
+  /** Unwraps an object key, which the caller erases. Rejects with AlteredObject if it is not authentic. */
+  async open(
+    binding: ObjectBinding,
+    account: AccountId,
+    wrap: StoredWrap,
+    context: EncryptionContext,
+    call: CallFacts,
+  ): Promise<ObjectKey> {
+    const dataKey =
+      wrap.by === 's3-root'
+        ? await this.#unwrapTogether(account, wrap.dataKey, context)
+        : await this.#kms.unwrap(call, wrap.keyArn, Buffer.from(wrap.dataKey, 'base64'), context);
+    const key = ObjectKey.unwrap(dataKey, Buffer.from(wrap.objectKey, 'base64'), binding);
+    dataKey.fill(0);
+    if (key === undefined) throw altered(binding.generation, 'its wrapped key is not authentic');
+    return key;
+  }
+
+  /** Generates the key of a new bucket and returns it wrapped, in base64. */
+  async createBucketKey(account: AccountId, context: EncryptionContext): Promise<string> {
+    const { plaintext, wrapped } = await this.#roots.generate(account, context);
+    this.#cache(base64(wrapped), plaintext);
+    return base64(wrapped);
+  }
+
+  async bucketKey(account: AccountId, wrapped: string, context: EncryptionContext): Promise<BucketKey> {
+    const known = this.#bucketKeys.get(wrapped);
+    if (known !== undefined) return known;
+    return this.#cache(wrapped, await this.#roots.unwrap(account, Buffer.from(wrapped, 'base64'), context));
+  }
+
+  /** Whether the bucket key is in the cache. */
+  isOpen = (wrapped: string): boolean => this.#bucketKeys.has(wrapped);
+
+  /** Evicts the key of a deleted bucket from the cache. */
+  release(wrapped: string): void {
+    this.#bucketKeys.delete(wrapped);
+  }
+
+  /** Empties the cache. The change feed does not say which key a deleted bucket had. */
+  releaseAll(): void {
+    this.#bucketKeys.clear();
+  }
+
+  /**
+   * Returns a copy of a data key under the S3 root, which the caller erases. Clients read the ranges of an object, and
+   * objects that were written together, at the same time. Such reads share one call of the engine. Nothing is kept
+   * after its answer. Keys under KMS are never shared, because KMS authorises and logs each read.
+   */
+  #unwrapTogether(account: AccountId, wrapped: string, context: EncryptionContext): Promise<Uint8Array> {
+    const name = `${account} ${wrapped} ${JSON.stringify(context)}`;
+    const waiting = this.#unwrapping.getOrInsertComputed(name, () => []);
+    const own = Promise.withResolvers<Uint8Array>();
+    if (waiting.push(own) > 1) return own.promise;
+    this.#roots.unwrap(account, Buffer.from(wrapped, 'base64'), context).then(
+      (plaintext) => {
+        this.#unwrapping.delete(name);
+        for (const { resolve } of waiting) resolve(Buffer.from(plaintext));
+        plaintext.fill(0);
+      },
+      (error: unknown) => {
+        this.#unwrapping.delete(name);
+        for (const { reject } of waiting) reject(error);
+      },
+    );
+    return own.promise;
+  }
+
+  #cache(wrapped: string, plaintext: Uint8Array): BucketKey {
+    const key = new BucketKey(plaintext);
+    plaintext.fill(0);
+    this.#bucketKeys.set(wrapped, key);
+    return key;
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Objects written to a bucket within a second share one data key, which saves an engine call per object. Each object
+ * key is still wrapped under a key derived for that object alone.
+ */
+import type { AccountId } from '../../../../base/ids.ts';
+import type { WrappedDataKey } from './s3-root.ts';
+
+/** How long a data key stays in memory. */
+const LIFE_MS = 1000;
+
+export interface SharedDataKey {
+  /** A timer erases it, so it MUST be used before yielding to the event loop. */
+  readonly plaintext: Uint8Array;
+  /** Base64. */
+  readonly wrapped: string;
+}
+
+/** Caches one data key per bucket, and erases it after LIFE_MS. */
+export class SharedDataKeys {
+  readonly #keys = new Map<string, Promise<SharedDataKey>>();
+
+  /**
+   * Returns the data key of a bucket. If none is cached, it calls `generate` and takes ownership of the result. The
+   * cache key includes the account, because another account may soon own a bucket of the same name.
+   */
+  get(account: AccountId, bucket: string, generate: () => Promise<WrappedDataKey>): Promise<SharedDataKey> {
+    const name = `${account}/${bucket}`;
+    const known = this.#keys.get(name);
+    if (known !== undefined) return known;
+    const made = this.#generate(name, generate);
+    this.#keys.set(name, made);
+    made.catch(() => this.#keys.delete(name));
+    return made;
+  }
+
+  async #generate(name: string, generate: () => Promise<WrappedDataKey>): Promise<SharedDataKey> {
+    const { plaintext: made, wrapped } = await generate();
+    const plaintext = Buffer.from(made);
+    made.fill(0);
+    const forget = () => {
+      this.#keys.delete(name);
+      plaintext.fill(0);
+    };
+    setTimeout(forget, LIFE_MS).unref();
+    return { plaintext, wrapped: Buffer.from(wrapped).toString('base64') };
+  }
+}

@@ -1,0 +1,118 @@
+/** Amazon S3. */
+
+import { HOME_REGION } from '../../../base/ids.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { model, toOperationRow } from './behaviour.ts';
+import { unusedContentTable } from './content/bucket/bucket-store.ts';
+import { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
+import { s3RootTable } from './envelope/s3-root.ts';
+import { notImplemented } from './errors.ts';
+import { accountBlockTable } from './model/buckets/public-access.ts';
+import { effects } from './model/effects.ts';
+import { partTable, uploadTable } from './model/multipart/upload-rows.ts';
+import { PLACEHOLDER_REGIONS } from './model/names.ts';
+import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
+import { versionTable } from './model/versions/version-rows.ts';
+import { operationTable } from './operation-table.ts';
+import { claimStorage } from './operator/claim-storage.ts';
+import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
+import { s3Problems } from './problems.ts';
+import { S3Protocol } from './requests/protocol.ts';
+import { bucketResource } from './resources.ts';
+import { content, startS3 } from './start.ts';
+
+const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
+
+const operatorOperations = ({ check, upkeep }: Awaited<ReturnType<typeof startS3>>) => [
+  claimStorage(upkeep),
+  startStorageCheck(check),
+  describeStorageCheck(check),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
+export const s3Service = defineService({
+  name: 's3',
+  actionPrefix: 's3',
+  model,
+  start: startS3,
+  protocols: [{ own: (service, signatures, { place }) => new S3Protocol(signatures, service, place) }],
+  signatures: { path: 'encoded-once', presigned: true, regionNames },
+  errors: { ...commonFaults, quota: 'QuotaExceeded', unsupported: notImplemented },
+  tables: [
+    s3RootTable,
+    bucketTable,
+    bucketsByAccount,
+    accountBlockTable,
+    objectTable,
+    versionTable,
+    uploadTable,
+    partTable,
+    unusedContentTable,
+    claimTable,
+    contentProviderTable,
+  ],
+  resources: [bucketResource],
+  operations: operationTable.map(toOperationRow),
+  effects,
+  atLimit: {
+    DeleteObject: 'overdraft',
+    DeleteObjects: 'overdraft',
+    PutBucketPolicy: 'overdraft',
+    PutPublicAccessBlock: 'overdraft',
+    PutAccountPublicAccessBlock: 'overdraft',
+    PutBucketLifecycleConfiguration: 'overdraft',
+    PutObjectLegalHold: 'overdraft',
+  },
+  inConsole: [
+    ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
+    ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
+    ...['GetObject', 'PutObject'],
+    ...['CreateMultipartUpload', 'UploadPart', 'CompleteMultipartUpload', 'AbortMultipartUpload'],
+  ],
+  content,
+  init: async () => (await import('./init.ts')).sections,
+  problems: s3Problems,
+  jobs: () => ({}),
+  operatorOperations,
+});
+
+// What other folders may use.
+
+export { unusedContentTable } from './content/bucket/bucket-store.ts';
+export { ContentBucket, contentBucketOf, generationOf } from './content/bucket/content-bucket.ts';
+export {
+  checkUnused,
+  encodeMarker,
+  MARKER_KEY,
+  newMarker,
+  notEmpty,
+  RESTORED_MARKER,
+} from './content/bucket/marker.ts';
+export { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
+export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
+export { s3RootTable } from './envelope/s3-root.ts';
+export { isBlocked, policyReach } from './model/buckets/public-access.ts';
+export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
+export { partTable, uploadTable } from './model/multipart/upload-rows.ts';
+export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
+export {
+  bucketsByAccount,
+  bucketTable,
+  type EarlierKey,
+  getBucket,
+  getObject,
+  type ObjectRow,
+  objectTable,
+  type StoredBucket,
+} from './model/rows.ts';
+export {
+  contentTables,
+  isMarker,
+  type StoredVersion,
+  versionsOf,
+  versionTable,
+} from './model/versions/version-rows.ts';

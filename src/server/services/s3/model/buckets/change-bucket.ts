@@ -1,0 +1,24 @@
+import { assertDefined } from '../../../../../base/ids.ts';
+import { type BucketRow, bucketTable } from '../rows.ts';
+import type { S3Call, S3Target } from '../s3.ts';
+
+/** Merges `settings` into the target bucket and commits it. Conflicts if the bucket has changed since it was read. */
+export function changeBucket(
+  { bucket }: S3Target,
+  settings: Partial<BucketRow>,
+  call: S3Call,
+): Promise<void> {
+  const stored = assertDefined(bucket, 'bucket');
+  return call.commit(bucketTable.update(stored, { ...stored.value, ...settings }));
+}
+
+/** Like `changeBucket`, but removes a setting. */
+export function removeBucketSetting(
+  { bucket }: S3Target,
+  setting: 'cors' | 'lifecycle' | 'policy' | 'tags',
+  call: S3Call,
+): Promise<void> {
+  const stored = assertDefined(bucket, 'bucket');
+  const { [setting]: _removed, ...rest } = stored.value;
+  return call.commit(bucketTable.update(stored, rest));
+}

@@ -1,0 +1,169 @@
+/**
+ * Block Public Access, and the test for public bucket policies. Source: S3 user guide, "Blocking public access to your
+ * Amazon S3 storage", especially its section on the meaning of "public".
+ */
+
+import { LruCache, MIB } from '../../../../../base/lru-cache.ts';
+import { StepBudget } from '../../../../../base/scheduling/step-budget.ts';
+import { compileActions } from '../../../../../policy/compile.ts';
+import { compiledSize } from '../../../../../policy/compiled-size.ts';
+import { type Condition, parsePolicy, type Statement } from '../../../../../policy/document.ts';
+import { parseXml, type XmlElement } from '../../../../platform/api/rest-xml/xml.ts';
+import { anonymous } from '../../../../platform/auth/anonymous.ts';
+import { toAccountOfId } from '../../../../platform/database/charges.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { defineTable } from '../../../../platform/database/table.ts';
+import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.ts';
+import type { S3Call } from '../s3.ts';
+
+/** Builds the settings by calling `isOn` for each of them. */
+export const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): PublicAccessBlock => ({
+  BlockPublicAcls: isOn('BlockPublicAcls'),
+  IgnorePublicAcls: isOn('IgnorePublicAcls'),
+  BlockPublicPolicy: isOn('BlockPublicPolicy'),
+  RestrictPublicBuckets: isOn('RestrictPublicBuckets'),
+});
+
+/** The default for buckets, as on AWS since April 2023. */
+export const everythingBlocked = blockOf(() => true);
+
+/** Returns `block` with the settings of `minimum` turned on, or undefined if they are all on already. */
+export function stricterBlock(
+  block: PublicAccessBlock | undefined,
+  minimum: PublicAccessBlock | undefined,
+): PublicAccessBlock | undefined {
+  if (!blockSettings.some((name) => minimum?.[name] && !block?.[name])) return undefined;
+  return blockOf((name) => Boolean(block?.[name] || minimum?.[name]));
+}
+
+/** Parses the body of PutPublicAccessBlock. Omitted settings are off. */
+export function parsePublicAccessBlock(body: Buffer): PublicAccessBlock {
+  const given = parseXml(body, 'PublicAccessBlockConfiguration').only(...blockSettings);
+  return blockOf((name) => given.one(name)?.token.toLowerCase() === 'true');
+}
+
+/** Returns the body of a GetPublicAccessBlock response. */
+export const publicAccessBlockXml = (block: PublicAccessBlock): XmlElement =>
+  Object.fromEntries(blockSettings.map((name) => [name, String(block[name])]));
+
+/** Returns the bucket's settings, or undefined if they were deleted. */
+export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlock | undefined =>
+  publicAccessBlock === undefined ? everythingBlocked : (publicAccessBlock ?? undefined);
+
+/** The settings of an account, or null if they were deleted. The row is kept so that its version keeps increasing. */
+export interface AccountBlock {
+  readonly settings: PublicAccessBlock | null;
+}
+
+/** Block Public Access for all buckets of an account: `<account>`. */
+export const accountBlockTable = defineTable<AccountBlock>({
+  name: 'public-access-block',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** Commits the settings of the caller's account; null deletes them. */
+export async function changeAccountBlock(
+  settings: PublicAccessBlock | null,
+  call: S3Call,
+  rows: Rows,
+): Promise<void> {
+  const stored = await rows.get(accountBlockTable, call.account);
+  await call.commit(accountBlockTable.upsert(call.account, stored, { settings }));
+}
+
+/** Whether a setting is on for the bucket or its account: the stricter of the two applies. */
+export async function isBlocked(
+  setting: keyof PublicAccessBlock,
+  bucket: BucketRow,
+  rows: Rows,
+): Promise<boolean> {
+  if (blockOfBucket(bucket)?.[setting]) return true;
+  return (await rows.get(accountBlockTable, bucket.account))?.value.settings?.[setting] ?? false;
+}
+
+export interface PolicyReach {
+  /** Public by AWS's definition: it grants access that is not limited to fixed accounts, networks or the like. */
+  readonly isPublic: boolean;
+  /** It may grant access to anonymous callers, possibly under a condition. */
+  readonly isOpen: boolean;
+  /** The same for a single action. */
+  readonly isOpenFor: (action: string) => boolean;
+}
+
+const reaches = new LruCache<PolicyReach & { readonly text: string }>({
+  bytes: 32 * MIB,
+  sizeOf: compiledSize,
+});
+const NO_REACH: PolicyReach = { isPublic: false, isOpen: false, isOpenFor: () => false };
+
+/** Classifies the policy of a bucket. The result is cached. */
+export function policyReach(bucket: BucketRow): PolicyReach {
+  if (bucket.policy === undefined) return NO_REACH;
+  return reaches.getOrCreate(bucket.policy, (text) => ({
+    ...reachOf(parsePolicy(text, 'resource').statements),
+    text,
+  }));
+}
+
+/** Classifies a policy by its Allow statements. Deny statements are ignored. */
+export function reachOf(statements: readonly Statement[]): PolicyReach {
+  const open = statements.filter(allowsEverybody);
+  const actions = open.map(({ action }) => compileActions(action));
+  return {
+    isPublic: open.some(({ conditions }) => !conditions.some(isFixed)),
+    isOpen: open.length > 0,
+    isOpenFor: (action) => {
+      const budget = new StepBudget('unsigned');
+      return actions.some((covers) => covers(action.toLowerCase(), budget));
+    },
+  };
+}
+
+const allowsEverybody = ({ effect, principal }: Statement): boolean =>
+  effect === 'Allow' &&
+  (principal === undefined || principal.not || principal.values.some(({ name }) => name === '*'));
+
+/** Keys whose fixed values limit a statement to known callers, in lower case. */
+const limitingKeys: ReadonlySet<string> = new Set([
+  'aws:principalaccount',
+  'aws:principalarn',
+  'aws:principalorgid',
+  'aws:sourceaccount',
+  'aws:sourcearn',
+  'aws:sourceowner',
+  'aws:sourcevpc',
+  'aws:sourcevpce',
+  'aws:userid',
+  's3:dataaccesspointaccount',
+  's3:x-amz-server-side-encryption-aws-kms-key-id',
+]);
+/** Other operators also match requests that lack the key, or match all but the listed values. */
+const LIMITING_OPERATOR = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|ArnEquals|ArnLike)$/;
+const IP_OPERATOR = /^(?:ForAnyValue:)?IpAddress$/;
+const WILDCARD_OR_VARIABLE = /[*?]|\$\{/;
+
+/** Whether the condition limits a statement to fixed callers or networks, so that it is not public. */
+function isFixed({ operator, key, values }: Condition): boolean {
+  const name = key.toLowerCase();
+  if (name === 'aws:sourceip') return IP_OPERATOR.test(operator) && values.every(isNarrow);
+  return (
+    limitingKeys.has(name) &&
+    LIMITING_OPERATOR.test(operator) &&
+    !values.some((value) => WILDCARD_OR_VARIABLE.test(value) || value.toLowerCase() === anonymous.principalId)
+  );
+}
+
+/** The shortest network prefixes that do not count as public. */
+const [IPV4_BITS, IPV6_BITS] = [8, 32];
+
+function isNarrow(network: string): boolean {
+  const [address = '', bits] = network.split('/');
+  return bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS);
+}

@@ -1,0 +1,50 @@
+import type { Call } from '../../../../../base/aws/call.ts';
+import { ServiceError } from '../../../../../base/errors.ts';
+import { anonymous } from '../../../../platform/auth/anonymous.ts';
+import { tagValues } from '../../../../platform/auth/tag-conditions.ts';
+import { objectArn } from '../names.ts';
+import type { StoredBucket } from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import type { Tags } from '../tags.ts';
+import { isBlocked, policyReach } from './public-access.ts';
+
+const EXISTING_TAG = 's3:existingobjecttag/';
+/** A reader with no relation to the writer. The address is reserved for documentation (RFC 5737). */
+const stranger = {
+  caller: anonymous,
+  sourceIp: '192.0.2.1',
+  userAgent: '',
+  referer: undefined,
+  signature: undefined,
+  tlsVersion: '1.3',
+};
+
+/** Whether the bucket policy lets anonymous clients read an object with this key and these tags. It grants nothing. */
+export async function isPublicObject(
+  { id, value }: StoredBucket,
+  key: string,
+  tags: Tags | undefined,
+  call: Call<never>,
+  { authorizer, rows }: S3,
+): Promise<boolean> {
+  const { policy, account } = value;
+  if (policy === undefined || !policyReach(value).isPublic) return false;
+  if (await isBlocked('RestrictPublicBuckets', value, rows)) return false;
+  // The record is a copy, so that this decision is not journalled as the caller's.
+  const read = { ...call, ...stranger, account, record: { ...call.record, allowedBy: [] } };
+  const conditions = (name: string) =>
+    name.startsWith(EXISTING_TAG) ? tagValues(tags, name.slice(EXISTING_TAG.length)) : undefined;
+  try {
+    await authorizer.authorize(read, {
+      action: 's3:GetObject',
+      resource: objectArn(id, key),
+      account,
+      policy,
+      conditions,
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof ServiceError && error.code === 'AccessDeniedException') return false;
+    throw error;
+  }
+}

@@ -1,0 +1,193 @@
+/** Selects the encryption of an object from request headers and bucket defaults ("Protecting data with encryption"). */
+
+import type { Call } from '../../../../base/aws/call.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
+import { invalidArgument, notImplemented } from '../errors.ts';
+import { customerKeyHeaders, hasCustomerKey } from './customer-key.ts';
+import { CONTEXT_KEY } from './names.ts';
+import type { BucketEncryption, ObjectRow } from './rows.ts';
+import type { SupportedHeaders } from './s3.ts';
+
+const SSE = 'x-amz-server-side-encryption';
+const KEY_ID = `${SSE}-aws-kms-key-id`;
+const CONTEXT = `${SSE}-context`;
+const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
+/** Two layers: the outer one is under the S3 root. */
+const DSSE = 'aws:kms:dsse';
+
+export const encryptionHeaders: SupportedHeaders = {
+  [SSE]: 'any',
+  [KEY_ID]: 'any',
+  [CONTEXT]: 'any',
+  [BUCKET_KEY]: 'any',
+  ...customerKeyHeaders,
+};
+
+/** `SSE-C` means encryption under a customer-provided key. */
+export type ObjectEncryption =
+  | BucketEncryption
+  | { readonly algorithm: 'SSE-C'; readonly bucketKey?: boolean };
+
+type Context = Readonly<Record<string, string>>;
+
+/** The encryption that a request asks for. */
+export interface RequestedEncryption {
+  /** Absent if the bucket's default applies. */
+  readonly encryption?: ObjectEncryption;
+  readonly context?: Context;
+  /** Absent if the bucket's default applies. */
+  readonly bucketKey?: boolean;
+}
+
+/** Returns the requested encryption, falling back on the bucket's default. */
+export function chooseEncryption(asked: RequestedEncryption, byDefault: BucketEncryption): ObjectEncryption {
+  const bucketKey = asked.bucketKey ?? byDefault.bucketKey ?? false;
+  return { ...(asked.encryption ?? byDefault), bucketKey };
+}
+
+export const MANAGED_KEY = 'alias/aws/s3';
+
+/** Parses the encryption headers. Throws InvalidArgument if they are invalid or contradict each other. */
+export function requestedEncryption(head: HttpHead): RequestedEncryption {
+  const [algorithm, key, context] = [head.get(SSE), head.get(KEY_ID), head.get(CONTEXT)];
+  const bucketKey = parseBucketKey(head.get(BUCKET_KEY));
+  if (hasCustomerKey(head) && algorithm !== undefined) throw incompatible(algorithm);
+  if (algorithm !== 'aws:kms' && algorithm !== DSSE) {
+    if (algorithm !== undefined && algorithm !== 'AES256') throw unknownAlgorithm(algorithm);
+    const [name, value] = key !== undefined ? [KEY_ID, key] : [CONTEXT, context];
+    // An ignored key id would satisfy a policy that requires that key.
+    if (value !== undefined) throw needsKms(name, value);
+    if (hasCustomerKey(head)) return { encryption: { algorithm: 'SSE-C' } };
+    return algorithm === undefined ? bucketKey : { ...bucketKey, encryption: { algorithm } };
+  }
+  const encryption = { algorithm, ...(key !== undefined && { key }) } as const;
+  return { ...bucketKey, encryption, ...(context !== undefined && { context: parseContext(context) }) };
+}
+
+function parseBucketKey(text: string | undefined): Pick<RequestedEncryption, 'bucketKey'> {
+  if (text === undefined) return {};
+  const value = text.toLowerCase();
+  if (value !== 'true' && value !== 'false')
+    throw invalidArgument('The header must be true or false.', BUCKET_KEY, text);
+  return { bucketKey: value === 'true' };
+}
+
+const incompatible = (algorithm: string) =>
+  invalidArgument(
+    'Server Side Encryption with Customer provided key is incompatible with the encryption method specified',
+    SSE,
+    algorithm,
+  );
+
+const needsKms = (name: string, value: string) =>
+  invalidArgument(
+    `Server Side Encryption with AWS KMS managed key requires HTTP header ${SSE} : aws:kms`,
+    name,
+    value,
+  );
+
+function unknownAlgorithm(algorithm: string) {
+  if (algorithm === 'aws:fsx') return notImplemented(`${SSE}: ${algorithm}`);
+  return invalidArgument('The encryption method specified is not supported', SSE, algorithm);
+}
+
+/** Parses a base64-encoded JSON object with string values. */
+function parseContext(text: string): Context {
+  const wrong = () =>
+    invalidArgument('The header is not a base64-encoded JSON object with string values.', CONTEXT, text);
+  let value: unknown;
+  try {
+    value = JSON.parse(Buffer.from(text, 'base64').toString('utf8'));
+  } catch {
+    throw wrong();
+  }
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong();
+  if (!Object.values(value).every((each) => typeof each === 'string')) throw wrong();
+  return value as Context;
+}
+
+/** Returns the client's encryption context with the ARN added. Throws InvalidArgument if it already has another ARN. */
+export function contextOf(arn: string, given: Context | undefined): Context {
+  const own = given?.[CONTEXT_KEY];
+  if (own !== undefined && own !== arn)
+    throw invalidArgument(
+      `The ${CONTEXT_KEY} in the encryption context does not match the ARN that S3 uses for the object.`,
+      CONTEXT,
+      own,
+    );
+  return { ...given, [CONTEXT_KEY]: arn };
+}
+
+/** Returns the response header that echoes the client's encryption context after a write. */
+export const contextReply = ({ context }: RequestedEncryption): readonly string[] =>
+  context === undefined ? [] : [CONTEXT, Buffer.from(JSON.stringify(context)).toString('base64')];
+
+/** Returns the response headers that describe an object's encryption. For SSE-C, see `customerKeyReply`. */
+export function encryptionReply({ wrap }: Pick<ObjectRow, 'wrap'>): readonly string[] {
+  if (wrap.by === 'customer') return [];
+  if (wrap.by === 's3-root') return [SSE, 'AES256'];
+  const algorithm = wrap.outer === undefined ? 'aws:kms' : DSSE;
+  return [SSE, algorithm, KEY_ID, wrap.keyArn, ...(wrap.of === 'bucket' ? [BUCKET_KEY, 'true'] : [])];
+}
+
+const RULE_MEMBERS = ['ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes'];
+
+/**
+ * Parses the body of PutBucketEncryption. The KMS key is not validated until it is used. An empty rule selects the
+ * defaults of a new bucket.
+ */
+export function parseBucketEncryption(document: XmlNode): BucketEncryption {
+  const rule = document
+    .only('Rule')
+    .one('Rule')
+    ?.only(...RULE_MEMBERS);
+  if (rule === undefined) throw malformedXml();
+  const more = {
+    ...(rule.one('BucketKeyEnabled')?.token.toLowerCase() === 'true' && { bucketKey: true }),
+    ...(allowsCustomerKeys(rule.one('BlockedEncryptionTypes')) && { allowsCustomerKeys: true as const }),
+  };
+  const byDefault = rule.one('ApplyServerSideEncryptionByDefault')?.only('SSEAlgorithm', 'KMSMasterKeyID');
+  if (byDefault === undefined) return { algorithm: 'AES256', ...more };
+  const algorithm = byDefault.one('SSEAlgorithm')?.token;
+  const key = byDefault.one('KMSMasterKeyID')?.token;
+  if (algorithm === 'aws:kms' || algorithm === DSSE)
+    return { algorithm, ...(key !== undefined && key !== '' && { key }), ...more };
+  if (algorithm !== 'AES256') throw malformedXml();
+  if (key !== undefined) {
+    const message =
+      'a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse';
+    throw invalidArgument(message, 'ApplyServerSideEncryptionByDefault');
+  }
+  return { algorithm, ...more };
+}
+
+/** SSE-C is blocked unless the list is present and contains only `NONE`. */
+function allowsCustomerKeys(blocked: XmlNode | undefined): boolean {
+  const types = (blocked?.only('EncryptionType').all('EncryptionType') ?? []).map(({ token }) => token);
+  if (!types.every((type) => type === 'SSE-C' || type === 'NONE')) throw malformedXml();
+  return types.length > 0 && !types.includes('SSE-C');
+}
+
+/** Returns the body of a GetBucketEncryption response. */
+export const bucketEncryptionXml = (encryption: BucketEncryption): XmlElement => ({
+  Rule: {
+    BucketKeyEnabled: String(encryption.bucketKey ?? false),
+    ApplyServerSideEncryptionByDefault: {
+      SSEAlgorithm: encryption.algorithm,
+      ...(encryption.algorithm !== 'AES256' &&
+        encryption.key !== undefined && { KMSMasterKeyID: encryption.key }),
+    },
+    BlockedEncryptionTypes: { EncryptionType: encryption.allowsCustomerKeys ? 'NONE' : 'SSE-C' },
+  },
+});
+
+/** Throws InvalidArgument for Signature Version 2, which S3 refuses for objects under KMS keys. */
+export function checkKmsSignature({ signature }: Pick<Call, 'signature'>): void {
+  if (signature?.isVersion2)
+    throw invalidArgument(
+      'Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.',
+      'Authorization',
+      'null',
+    );
+}

@@ -1,0 +1,361 @@
+/**
+ * Applies lifecycle rules to objects, older versions, delete markers and uploads. Each bucket is processed once a day,
+ * as on S3, and soon after its rules change.
+ */
+
+import { type Clock, DAY_MS } from '../../../../../base/clock.ts';
+import { repeat } from '../../../../../base/scheduling/repeat.ts';
+import { yieldIfDue } from '../../../../../base/scheduling/time-slice.ts';
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import type { RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../../platform/database/scan-all.ts';
+import { joinChanges, type Table } from '../../../../platform/database/table.ts';
+import type { BackupView } from '../../../../platform/service/platform.ts';
+import { isLocked } from '../lock.ts';
+import { uploadTable } from '../multipart/upload-rows.ts';
+import { dropParts, parseUploadName } from '../multipart/uploads.ts';
+import {
+  bucketTable,
+  getBucket,
+  getObject,
+  objectTable,
+  type StoredBucket,
+  type StoredObject,
+} from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import { openHead } from '../stored-object.ts';
+import { commitVersions, VersionChange } from '../versions/version-change.ts';
+import {
+  isMarker,
+  keyOfVersion,
+  orderOf,
+  type StoredVersion,
+  versionIdOf,
+  versionsWithPrefix,
+  versionTable,
+} from '../versions/version-rows.ts';
+import { applies, type Expirable, expiryOf, midnightAfter, rulePrefix } from './expiry.ts';
+import type { LifecycleRule } from './lifecycle.ts';
+
+/** The objects that one commit expires, or the upload that it aborts, for the journal. */
+export interface Ended {
+  readonly name: 'ExpireObjects' | 'AbortMultipartUpload';
+  readonly rules: readonly string[];
+  readonly objects: readonly { readonly key: string; readonly id?: string }[];
+}
+
+export interface LifecycleParts {
+  readonly s3: S3;
+  readonly clock: Clock;
+  /** Ends a run at the next bucket. */
+  readonly signal?: AbortSignal;
+  readonly isSuspended: BackupView['isSuspended'];
+  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  readonly mayDestroy: (now: number) => Promise<boolean>;
+  /** Commits a change with its event. */
+  readonly commit: (bucket: StoredBucket, ended: Ended, change: RowsChange) => Promise<void>;
+}
+
+const EVERY_MS = 3_600_000;
+
+/** Calls `runLifecycles` now and every hour. Returns a function that stops the timer. */
+export function startLifecycleRunner(parts: LifecycleParts): () => void {
+  const done = new Map<string, string>();
+  const run = (): void => parts.s3.reclaimer.runInBackground(() => runLifecycles(parts, done));
+  return repeat(EVERY_MS, run, { startsNow: true });
+}
+
+/**
+ * Applies the rules of all buckets, unless the clock may be wrong. `done` records the row version and day of each
+ * bucket's last run; a bucket is skipped until either changes. If a bucket fails, the others still run, and the
+ * first failure is thrown at the end.
+ */
+export async function runLifecycles(parts: LifecycleParts, done = new Map<string, string>()): Promise<void> {
+  const now = parts.clock.now();
+  if (!(await parts.mayDestroy(now))) return;
+  let failure: Error | undefined;
+  for await (const bucket of scanAll(parts.s3.rows, bucketTable, '')) {
+    const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];
+    const state = `${bucket.mac}/${Math.floor(now / DAY_MS)}`;
+    if (rules.length === 0 || done.get(bucket.id) === state || parts.isSuspended(bucket.value.account))
+      continue;
+    if (parts.signal?.aborted) return;
+    parts.s3.reclaimer.checkOpen();
+    try {
+      await new BucketRun(parts, bucket, rules, now).run();
+      done.set(bucket.id, state);
+    } catch (cause) {
+      failure ??= new Error(`the lifecycle rules of bucket ${bucket.id} failed`, { cause });
+    }
+  }
+  if (failure !== undefined) throw failure;
+}
+
+/** A version that has expired. */
+interface Due {
+  readonly key: string;
+  readonly row: StoredVersion;
+  readonly rule: string;
+  /** In a versioned bucket, a current version gets a delete marker instead of being removed. */
+  readonly isCurrent: boolean;
+}
+
+/** The number of versions to expire per commit. */
+const BATCH = 50;
+
+class BucketRun {
+  readonly #parts: LifecycleParts;
+  readonly #bucket: StoredBucket;
+  readonly #rules: readonly LifecycleRule[];
+  readonly #now: number;
+  #due: Due[] = [];
+
+  constructor(parts: LifecycleParts, bucket: StoredBucket, rules: readonly LifecycleRule[], now: number) {
+    this.#parts = parts;
+    this.#bucket = bucket;
+    this.#rules = rules;
+    this.#now = now;
+  }
+
+  async run(): Promise<void> {
+    await this.#expireCurrent();
+    if (this.#bucket.value.versioning !== undefined) await this.#expireOlder();
+    await this.#abortUploads();
+  }
+
+  async #expireCurrent(): Promise<void> {
+    const rules = this.#rules.filter(({ expires }) => expires !== undefined && !('markers' in expires));
+    const { id } = this.#bucket;
+    for (const prefix of prefixesOf(rules))
+      for await (const row of this.#scan(objectTable, `${id}/${prefix}`)) {
+        const key = row.id.slice(id.length + 1);
+        const expiry = await expiryOf(rules, this.#expirable(key, row), row.value.modified);
+        if (expiry !== undefined && expiry.at <= this.#now)
+          await this.#add({ key, row, rule: expiry.rule, isCurrent: true });
+      }
+    await this.#flush();
+  }
+
+  async #expireOlder(): Promise<void> {
+    const rules = this.#rules.filter(({ noncurrent, expires }) => noncurrent ?? expires);
+    const { id } = this.#bucket;
+    const { rows } = this.#parts.s3;
+    for (const prefix of prefixesOf(rules)) {
+      let history: History | undefined;
+      const start = versionsWithPrefix(id, prefix);
+      for await (const row of this.#scan(versionTable, start)) {
+        const key = keyOfVersion(id, row.id);
+        if (history?.key !== key) {
+          await this.#finishHistory(history);
+          history = new History(key, await getObject(rows, id, key));
+        }
+        for (const older of history.add(row)) await this.#expireNoncurrent(history, older);
+      }
+      await this.#finishHistory(history);
+    }
+    await this.#flush();
+  }
+
+  async #expireNoncurrent(history: History, { row, since, newer }: Noncurrent): Promise<void> {
+    const rule = await this.#ruleFor(history.key, row, since, newer);
+    if (rule === undefined || (!isMarker(row.value) && (await isLocked(row.value, false, this.#parts.s3)))) {
+      history.left += 1;
+      return;
+    }
+    await this.#add({ key: history.key, row, rule, isCurrent: false });
+  }
+
+  /** Returns the id of a rule that expires the noncurrent version now. See `Noncurrent` for `since` and `newer`. */
+  async #ruleFor(key: string, row: StoredVersion, since: number, newer: number): Promise<string | undefined> {
+    const version = this.#expirable(key, row);
+    for (const rule of this.#rules) {
+      const { noncurrent } = rule;
+      if (noncurrent === undefined || newer < (noncurrent.newer ?? 0)) continue;
+      if (midnightAfter(since, noncurrent.days ?? 0) > this.#now) continue;
+      if (await applies(rule, version)) return rule.id;
+    }
+    return undefined;
+  }
+
+  /** Processes the remaining versions of a key, then expires its delete marker if no other version is left. */
+  async #finishHistory(history: History | undefined): Promise<void> {
+    if (history === undefined) return;
+    for (const older of history.end()) await this.#expireNoncurrent(history, older);
+    const { top, left, key } = history;
+    if (top === undefined || !isMarker(top.value) || left > 0) return;
+    const { modified } = top.value;
+    for (const rule of this.#rules) {
+      const { expires } = rule;
+      if (expires === undefined) continue;
+      const isDue =
+        'markers' in expires
+          ? expires.markers
+          : ('days' in expires ? midnightAfter(modified, expires.days) : expires.date) <= this.#now;
+      if (!isDue || !(await applies(rule, this.#expirable(key, top)))) continue;
+      await this.#add({ key, row: top, rule: rule.id, isCurrent: false });
+      return;
+    }
+  }
+
+  async #abortUploads(): Promise<void> {
+    const { s3, commit } = this.#parts;
+    const { id } = this.#bucket;
+    const rules = this.#rules.filter(({ abandoned }) => abandoned !== undefined);
+    for (const prefix of prefixesOf(rules))
+      for await (const upload of this.#scan(uploadTable, `${id}/${prefix}`)) {
+        const named = parseUploadName(upload.id.slice(id.length + 1));
+        const rule = rules.find(
+          (each) =>
+            named.key.startsWith(rulePrefix(each)) &&
+            midnightAfter(upload.value.created, each.abandoned ?? 0) <= this.#now,
+        );
+        if (rule === undefined) continue;
+        const ended = { name: 'AbortMultipartUpload', rules: [rule.id], objects: [named] } as const;
+        try {
+          await commit(
+            this.#bucket,
+            ended,
+            joinChanges(bucketTable.expect(this.#bucket), uploadTable.delete(upload)),
+          );
+        } catch (error) {
+          // It was completed or aborted just now, or the rules have changed.
+          if (isConflict(error)) continue;
+          throw error;
+        }
+        await dropParts(upload.id, s3);
+      }
+  }
+
+  async *#scan<T>(table: Table<T>, prefix: string): AsyncGenerator<Stored<T>> {
+    const { rows, reclaimer } = this.#parts.s3;
+    for await (const row of scanAll(rows, table, prefix)) {
+      await yieldIfDue();
+      reclaimer.checkOpen();
+      yield row;
+    }
+  }
+
+  #expirable(key: string, row: StoredVersion): Expirable {
+    const { value } = row;
+    if (isMarker(value)) return { key, size: undefined, tags: () => ({}) };
+    // Up to 1,000 rules may ask for the tags, which are decrypted only once.
+    let opened: ReturnType<typeof openHead> | undefined;
+    const tags = async () => {
+      opened ??= openHead(this.#bucket, key, row as StoredObject, this.#parts.s3);
+      return (await opened).head.tags ?? {};
+    };
+    return { key, size: value.size, tags };
+  }
+
+  async #add(due: Due): Promise<void> {
+    this.#due.push(due);
+    if (this.#due.length >= BATCH) await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const due = this.#due;
+    this.#due = [];
+    if (due.length === 0) return;
+    await retryConflicts(() => this.#expire(due));
+  }
+
+  /** Objects that changed since they were read are left to another run. */
+  async #expire(due: readonly Due[]): Promise<void> {
+    const { s3, commit } = this.#parts;
+    const bucket = await getBucket(s3.rows, this.#bucket.id);
+    // The owner may have corrected the rules. The next run uses the new ones.
+    if (bucket?.mac !== this.#bucket.mac) return;
+    const changes: VersionChange[] = [];
+    const ended: Due[] = [];
+    for (const [key, ofKey] of Map.groupBy(due, (each) => each.key)) {
+      const change = await VersionChange.begin(bucket, key, s3.rows);
+      const found: Due[] = [];
+      for (const each of ofKey) if (await this.#isUnchanged(each, change)) found.push(each);
+      if (found.length === 0) continue;
+      if (found.some(({ isCurrent }) => isCurrent) && bucket.value.versioning !== undefined)
+        change.putMarker({ marker: true, modified: this.#now, ...(await change.nextName()) });
+      else await change.remove(found.map(({ row }) => row));
+      changes.push(change);
+      ended.push(...found);
+    }
+    if (changes.length === 0) return;
+    const facts: Ended = {
+      name: 'ExpireObjects',
+      rules: [...new Set(ended.map(({ rule }) => rule))],
+      objects: ended.map(({ key, row }) => ({ key, id: versionIdOf(row.value) })),
+    };
+    await commitVersions(changes, {}, bucket, { commit: (change) => commit(bucket, facts, change) }, s3);
+  }
+
+  async #isUnchanged({ row, isCurrent }: Due, { current }: VersionChange): Promise<boolean> {
+    const now = isCurrent ? current : await this.#parts.s3.rows.get(versionTable, row.id);
+    return now?.mac === row.mac;
+  }
+}
+
+/** Returns the distinct prefixes of the rules, omitting any that a shorter prefix covers. */
+const prefixesOf = (rules: readonly LifecycleRule[]): readonly string[] => {
+  const kept: string[] = [];
+  // In sorted order, a prefix comes directly before those that it covers.
+  for (const prefix of rules.map(rulePrefix).sort()) {
+    const last = kept.at(-1);
+    if (last === undefined || !prefix.startsWith(last)) kept.push(prefix);
+  }
+  return kept;
+};
+
+/** A version that is not current. */
+interface Noncurrent {
+  readonly row: StoredVersion;
+  /** When it became noncurrent, in milliseconds since the epoch. */
+  readonly since: number;
+  /** The number of newer noncurrent versions. */
+  readonly newer: number;
+}
+
+/** Orders the versions of one key. Rows arrive with the `null` version first, then the others from newest to oldest. */
+class History {
+  readonly key: string;
+  /** The newest version, if it is not in table `object`: a delete marker. */
+  top: StoredVersion | undefined;
+  /** The number of versions that are kept, not counting `top`. */
+  left = 0;
+  #since: number | undefined;
+  #count = 0;
+  #nullRow: StoredVersion | undefined;
+
+  constructor(key: string, current: StoredObject | undefined) {
+    this.key = key;
+    this.#since = current?.value.modified;
+    // If there is a current object, the newest version is not a delete marker.
+    if (current !== undefined) this.left = 1;
+  }
+
+  /** Adds the next row, and returns the noncurrent versions whose position is now known. */
+  add(row: StoredVersion): readonly Noncurrent[] {
+    if (row.value.version === undefined) {
+      this.#nullRow = row;
+      return [];
+    }
+    const isNewer = this.#nullRow !== undefined && orderOf(this.#nullRow.value) > orderOf(row.value);
+    return [...(isNewer ? this.end() : []), ...this.#take(row)];
+  }
+
+  /** Returns the `null` version if it is noncurrent and still held back. Call it after the last row. */
+  end(): readonly Noncurrent[] {
+    const row = this.#nullRow;
+    this.#nullRow = undefined;
+    return row === undefined ? [] : this.#take(row);
+  }
+
+  #take(row: StoredVersion): readonly Noncurrent[] {
+    const since = this.#since;
+    this.#since = row.value.modified;
+    if (since === undefined) {
+      this.top = row;
+      return [];
+    }
+    this.#count += 1;
+    return [{ row, since, newer: this.#count - 1 }];
+  }
+}

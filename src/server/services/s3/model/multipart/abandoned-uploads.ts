@@ -1,0 +1,54 @@
+/**
+ * Removes multipart uploads that were never completed or aborted. Their parts use disk space, but do not appear in
+ * object listings.
+ */
+
+import { type Clock, DAY_MS } from '../../../../../base/clock.ts';
+import { repeat } from '../../../../../base/scheduling/repeat.ts';
+import { isConflict } from '../../../../platform/database/conflict.ts';
+import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../../platform/database/scan-all.ts';
+import type { BackupView } from '../../../../platform/service/platform.ts';
+import { getBucket, type StoredBucket } from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import { type StoredUpload, uploadTable } from './upload-rows.ts';
+import { type DropParts, dropParts } from './uploads.ts';
+
+export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
+  readonly clock: Clock;
+  readonly isSuspended: BackupView['isSuspended'];
+  /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */
+  readonly days: number;
+  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  readonly mayDestroy: (now: number) => Promise<boolean>;
+  /** Commits the removal of an upload together with its journal event. */
+  readonly commit: (upload: StoredUpload, bucket: StoredBucket, change: RowsChange) => Promise<void>;
+}
+
+const EVERY_MS = 3_600_000;
+
+/** Calls `removeAbandoned` now and every hour. Returns a function that stops the timer. */
+export function startUploadExpiry(parts: AbandonedParts): () => void {
+  const checkNow = (): void => parts.reclaimer.runInBackground(() => removeAbandoned(parts));
+  return repeat(EVERY_MS, checkNow, { startsNow: true });
+}
+
+/** Removes uploads that are at least `days` days old. It does nothing while the clock may be wrong. */
+async function removeAbandoned(parts: AbandonedParts): Promise<void> {
+  const { rows, clock, days } = parts;
+  const now = clock.now();
+  if (days === 0 || !(await parts.mayDestroy(now))) return;
+  for await (const upload of scanAll(rows, uploadTable, '')) {
+    if (now - upload.value.created < days * DAY_MS) continue;
+    const bucket = await getBucket(rows, upload.id.slice(0, upload.id.indexOf('/')));
+    if (bucket === undefined || parts.isSuspended(bucket.value.account)) continue;
+    try {
+      await parts.commit(upload, bucket, uploadTable.delete(upload));
+    } catch (error) {
+      // It was completed or aborted just now.
+      if (isConflict(error)) continue;
+      throw error;
+    }
+    await dropParts(upload.id, parts);
+  }
+}

@@ -1,0 +1,93 @@
+/** Encrypts and stores one part of an upload, for UploadPart and UploadPartCopy. */
+
+import { assertDefined } from '../../../../../base/ids.ts';
+import { QuotaError } from '../../../../platform/api/limits.ts';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import type { Algorithm } from '../../content/digests.ts';
+import type { ObjectKey } from '../../envelope/object-key.ts';
+import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
+import { type BodyChecks, digestsFor } from '../checks.ts';
+import { bindingOf, type CopiedFrom } from '../rows.ts';
+import type { S3, S3Call, S3Target } from '../s3.ts';
+import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
+import { type PartRow, partTable, type StoredUpload, uploadTable } from './upload-rows.ts';
+import { hasOwnHeadKey, keptAlgorithm, ownHeadKey, partRowId, requireUpload } from './uploads.ts';
+
+export interface PartToPut {
+  readonly copied?: CopiedFrom;
+  readonly upload: StoredUpload;
+  readonly number: number;
+  readonly payload: Body;
+  readonly checks: BodyChecks;
+}
+
+/** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
+export async function putPart(
+  { upload, number, payload, checks, copied }: PartToPut,
+  objectKey: ObjectKey,
+  { name, key, bucket }: S3Target,
+  call: S3Call,
+  s3: S3,
+): Promise<PartHead> {
+  const { wrap, checksum: asked } = upload.value;
+  using reservation = await reserveSpace(assertDefined(bucket, 'bucket'), payload.length, s3);
+  const hasMd5Etag = wrap.by === 's3-root';
+  const generation = s3.content.newName();
+  const binding = bindingOf(name, key, generation);
+  const kept = keptAlgorithm(upload);
+  const digests = digestsFor(checks, hasMd5Etag, kept);
+  const body = { payload, checks, digests, generation, binding, reservation, ownFile: true };
+  const { manifest, checksums, gmac } = await writeSealed(body, objectKey, s3);
+  const etag = etagOf(hasMd5Etag ? 'AES256' : 'aws:kms', manifest);
+  const withChecksum = (algorithm: Algorithm | undefined): PartHead => {
+    const checksum = checksums.find((each) => each.algorithm === algorithm);
+    return { ...(checksum && { checksum }), etag };
+  };
+  const headKey = hasOwnHeadKey(upload)
+    ? await ownHeadKey(assertDefined(bucket, 'bucket'), key, upload, s3)
+    : objectKey;
+  const value: PartRow = {
+    ...copied,
+    generation,
+    gmac,
+    head: sealPartHead(headKey, binding, withChecksum(kept)),
+    modified: call.time,
+    size: manifest.size,
+  };
+  // The commit charges the same bytes.
+  reservation[Symbol.dispose]();
+  try {
+    await replacePart(value, upload, number, { name, key }, call, s3);
+  } catch (error) {
+    // After any other error the commit may have succeeded, so the file is left to the sweep at the next start.
+    if (error instanceof RestXmlError || error instanceof QuotaError || isConflict(error))
+      s3.content.remove([generation]);
+    throw error;
+  }
+  return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);
+}
+
+/** Rejects with NoSuchUpload when the upload was completed or aborted meanwhile. */
+async function replacePart(
+  value: PartRow,
+  upload: StoredUpload,
+  number: number,
+  target: Pick<S3Target, 'name' | 'key'>,
+  call: S3Call,
+  s3: S3,
+): Promise<void> {
+  const id = partRowId(upload.id, number);
+  const old = await retryConflicts(async () => {
+    const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
+    const stored = await s3.rows.get(partTable, id);
+    const content = joinChanges(
+      await s3.content.adopt(value.generation),
+      s3.content.release(stored ? [stored.value.generation] : []),
+    );
+    await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value), content));
+    return stored;
+  });
+  if (old !== undefined) s3.content.remove([old.value.generation]);
+}

@@ -1,0 +1,175 @@
+/** Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row"). */
+
+import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
+import type { ContentStore } from '../../content/store.ts';
+import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectKey } from '../../envelope/object-key.ts';
+import { invalidArgument, noSuchUpload } from '../../errors.ts';
+import { checkCustomerKeysAllowed } from '../customer-key.ts';
+import { bindingOf, type StoredBucket } from '../rows.ts';
+import type { S3, S3Call, S3Target } from '../s3.ts';
+import { bucketKeyOf, openKey } from '../stored-object.ts';
+import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
+
+/** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
+const SEPARATOR = '\u0001';
+const ID = /^[0-9a-f]{32}$/;
+const ID_SIZE = 32;
+const TIME_DIGITS = 12;
+const RANDOM_SIZE = 10;
+const PART_DIGITS = 5;
+export const PARTS_MAX = 10_000;
+
+/** The id starts with the time, because S3 lists the uploads of a key in the order in which they began. */
+export const newUploadId = (time: number): string =>
+  time.toString(16).padStart(TIME_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
+
+export const uploadRowId = (bucket: string, key: string, id: string): string =>
+  `${bucket}/${key}${SEPARATOR}${id}`;
+/** Returns the table and id of a part's row. `upload` is the upload's row id. The padding sorts parts by number. */
+export const partRowId = (upload: string, number: number): string =>
+  `${upload}/${String(number).padStart(PART_DIGITS, '0')}`;
+
+/** Splits a row id, without its `<bucket>/`, into the object's key and the upload id. */
+export const parseUploadName = (name: string) => ({
+  key: name.slice(0, -ID_SIZE - SEPARATOR.length),
+  id: name.slice(-ID_SIZE),
+});
+/** Returns the upload id that clients see. */
+export const idOf = ({ id }: StoredUpload): string => id.slice(-ID_SIZE);
+/** Returns the row id of the upload that a part belongs to. */
+export const uploadOf = ({ id }: StoredPart): string => id.slice(0, -PART_DIGITS - 1);
+export const numberOf = ({ id }: StoredPart): number => Number(id.slice(-PART_DIGITS));
+
+/** Throws InvalidArgument unless the text is an integer from 1 to PARTS_MAX. */
+export function parsePartNumber(text: string | undefined): number {
+  const number = /^[0-9]{1,5}$/.test(text ?? '') ? Number(text) : 0;
+  if (number >= 1 && number <= PARTS_MAX) return number;
+  const message = `Part number must be an integer between 1 and ${PARTS_MAX}, inclusive`;
+  throw invalidArgument(message, 'partNumber', text ?? '');
+}
+
+/** Returns the upload, or undefined if the id is malformed or unknown for this object. */
+export async function findUpload(
+  { name, key }: Pick<S3Target, 'name' | 'key'>,
+  id: string,
+  rows: Rows,
+): Promise<StoredUpload | undefined> {
+  return ID.test(id) ? rows.get(uploadTable, uploadRowId(name, key, id)) : undefined;
+}
+
+/** Returns the upload, or throws NoSuchUpload. */
+export async function requireUpload(
+  target: Pick<S3Target, 'name' | 'key'>,
+  id: string,
+  rows: Rows,
+): Promise<StoredUpload> {
+  const found = await findUpload(target, id, rows);
+  if (found === undefined) throw noSuchUpload(id);
+  return found;
+}
+
+/** Decrypts the object metadata that was given to CreateMultipartUpload. */
+export async function uploadHead(
+  bucket: StoredBucket,
+  key: string,
+  upload: StoredUpload,
+  s3: S3,
+): Promise<ObjectHead> {
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  return bucketKey.openHead(
+    bindingOf(bucket.id, key, idOf(upload)),
+    Buffer.from(upload.value.head, 'base64'),
+  );
+}
+
+/**
+ * Unwraps the object key in order to write a part. The caller erases it. Under SSE-C, throws AccessDenied if the bucket
+ * has blocked SSE-C since the upload began.
+ */
+export function openUpload(
+  bucket: StoredBucket,
+  key: string,
+  upload: StoredUpload,
+  call: S3Call,
+  s3: S3,
+): Promise<ObjectKey> {
+  if (upload.value.wrap.by === 'customer') checkCustomerKeysAllowed(bucket, key, call);
+  return openUploadFor('part', bucket, key, upload, call, s3);
+}
+
+/**
+ * Returns the key that seals the part heads, which the caller erases. This is the object key, except under SSE-C
+ * without checksums: clients complete and list such uploads without sending their key.
+ */
+export async function openPartHeadKey(
+  use: 'complete' | 'list',
+  bucket: StoredBucket,
+  key: string,
+  upload: StoredUpload,
+  call: S3Call,
+  s3: S3,
+): Promise<ObjectKey> {
+  if (!hasOwnHeadKey(upload)) return openUploadFor(use, bucket, key, upload, call, s3);
+  return ownHeadKey(bucket, key, upload, s3);
+}
+
+/**
+ * Returns the algorithm of the stored part checksums. An upload that specified none gets the default, which is shown
+ * once it is complete. As on S3, there is no default under SSE-C.
+ */
+export const keptAlgorithm = (upload: StoredUpload): Algorithm | undefined =>
+  hasOwnHeadKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
+
+/** Whether the part heads are sealed under `ownHeadKey` instead of the object key. See `openPartHeadKey`. */
+export const hasOwnHeadKey = ({ value }: StoredUpload): boolean =>
+  value.wrap.by === 'customer' && value.checksum === undefined;
+
+/** Derives a key for the upload's part heads from the bucket key. The caller erases it. */
+export async function ownHeadKey(
+  bucket: StoredBucket,
+  key: string,
+  upload: StoredUpload,
+  s3: S3,
+): Promise<ObjectKey> {
+  return (await bucketKeyOf(bucket, s3)).partsKey(bindingOf(bucket.id, key, idOf(upload)));
+}
+
+async function openUploadFor(
+  use: 'part' | 'complete' | 'list',
+  bucket: StoredBucket,
+  key: string,
+  upload: StoredUpload,
+  { caller, signature, customerKey }: S3Call,
+  s3: S3,
+): Promise<ObjectKey> {
+  const opener = { caller, signature, use, customerKey };
+  const { context } = await uploadHead(bucket, key, upload, s3);
+  return openKey({ generation: idOf(upload), wrap: upload.value.wrap, context }, bucket, key, opener, s3);
+}
+
+const PAGE = 500;
+
+export interface DropParts {
+  readonly rows: Rows;
+  readonly content: Pick<ContentStore, 'release' | 'remove'>;
+}
+
+/** Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it used. */
+export async function dropParts(upload: string, { rows, content }: DropParts): Promise<void> {
+  const dropPage = async (): Promise<number> => {
+    const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });
+    if (page.length === 0) return 0;
+    const gone = page.map(({ value }) => value.generation);
+    // The rows go first, so that no backup names a removed file.
+    await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone)));
+    content.remove(gone);
+    return page.length;
+  };
+  // The startup sweep may be deleting the same rows.
+  for (let dropped = PAGE; dropped === PAGE; ) dropped = await retryConflicts(dropPage);
+}

@@ -1,0 +1,243 @@
+/** The rows of buckets and objects (docs/internals/formats/stored-object.md, "Row"). */
+
+import type { AccountId, Region } from '../../../../base/ids.ts';
+import type { Charges, Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import { defineIndex, defineTable, type FileRef, indexSource } from '../../../platform/database/table.ts';
+import type { ObjectBinding } from '../envelope/binding.ts';
+import { TAG_SIZE } from '../envelope/gcm.ts';
+import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
+import type { Wrap } from '../envelope/object-keys.ts';
+import type { PackLocation } from '../envelope/pack-location.ts';
+import { innerSize } from '../envelope/two-layers.ts';
+import type { CorsRule } from './buckets/cors.ts';
+import type { Lifecycle } from './lifecycle/lifecycle.ts';
+import type { Tags } from './tags.ts';
+
+export type BucketEncryption = (
+  | { readonly algorithm: 'AES256' }
+  /** `key` defaults to the AWS managed key `aws/s3`. */
+  | { readonly algorithm: 'aws:kms' | 'aws:kms:dsse'; readonly key?: string }
+) & {
+  /** Whether KMS data keys are bound to the bucket's ARN instead of the object's. */
+  readonly bucketKey?: boolean;
+  /** Whether objects may be written under customer-provided keys (SSE-C). */
+  readonly allowsCustomerKeys?: true;
+};
+
+export const ownerships = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
+
+/** The setting that decides who owns the objects of a bucket. All but the first enable access control lists. */
+export type Ownership = (typeof ownerships)[number];
+
+export const blockSettings = [
+  'BlockPublicAcls',
+  'IgnorePublicAcls',
+  'BlockPublicPolicy',
+  'RestrictPublicBuckets',
+] as const;
+
+export type PublicAccessBlock = Readonly<Record<(typeof blockSettings)[number], boolean>>;
+
+/** `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a bypass. */
+export type LockMode = 'GOVERNANCE' | 'COMPLIANCE';
+
+/** The lock settings of a bucket whose objects can be locked. */
+export interface BucketLock {
+  /** The retention of new objects whose request does not specify one. */
+  readonly default?: { readonly mode: LockMode; readonly days?: number; readonly years?: number };
+}
+
+export interface BucketRow {
+  readonly account: AccountId;
+  readonly region: Region;
+  /** Present if the bucket was created with this old name of eu-west-1, which GetBucketLocation returns. */
+  readonly location?: 'EU';
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** The wrapped bucket key, base64. */
+  readonly key: string;
+  readonly encryption: BucketEncryption;
+  /** Whether `encryption` is the default rather than set explicitly. */
+  readonly hasDefaultEncryption: boolean;
+  /** The bucket policy, with users and roles by their unique ids. */
+  readonly policy?: string;
+  readonly cors?: readonly CorsRule[];
+  readonly tags?: Tags;
+  readonly lifecycle?: Lifecycle;
+  /** Absent if versioning was never enabled. Overwritten and deleted objects are then not kept. */
+  readonly versioning?: 'Enabled' | 'Suspended';
+  /** Absent if it was never set, which means that all settings are on; null once it was deleted. */
+  readonly publicAccessBlock?: PublicAccessBlock | null;
+  /** Absent if it was never set, which means `BucketOwnerEnforced`; null once it was deleted. */
+  readonly ownership?: Ownership | null;
+  /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
+  readonly lock?: BucketLock;
+}
+
+/** Buckets, by their name. */
+export const bucketTable = defineTable<BucketRow>({
+  name: 'bucket',
+  sinceSchema: 9,
+  secret: 'bucket-key',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: { of: ({ id, value: { account } }) => ({ account, bucket: id }) },
+});
+
+export interface ObjectParts {
+  readonly count: number;
+  /** The size of the part list in bytes. */
+  readonly list: number;
+  /** The upload id, which the wrapped object key is bound to instead of the generation. */
+  readonly upload: string;
+}
+
+export interface Retention {
+  readonly mode: LockMode;
+  /** Milliseconds since the epoch. */
+  readonly until: number;
+}
+
+/** The lock of one version. */
+export interface ObjectLock {
+  readonly retention?: Retention;
+  /** A legal hold, which has no end; false once it was lifted. */
+  readonly hold?: boolean;
+}
+
+export interface EarlierKey {
+  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
+  readonly material: string;
+  /** The bucket that had the content under it. Empty if the material is unknown. */
+  readonly bucket: string;
+  /** When the content was last taken from there, in milliseconds since the epoch. */
+  readonly time: number;
+  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
+  readonly remains: boolean;
+  /** Whether the object still has the object key of that time. */
+  readonly isRewrapped: boolean;
+}
+
+export interface ObjectRow {
+  /** Identifies the stored content, or the part list of a multipart object. */
+  readonly generation: string;
+  /** The checksum of that content as it is stored, for backups. */
+  readonly gmac: string;
+  readonly size: number;
+  readonly modified: number;
+  readonly wrap: Wrap;
+  readonly earlier: readonly EarlierKey[];
+  readonly head: string;
+  /** Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its binding. */
+  readonly headId?: string;
+  readonly lock?: ObjectLock;
+  /** The id of this version; absent for the version `null`. */
+  readonly version?: string;
+  /** The position of a `null` version written while versioning was suspended. See `orderOf` in version-rows.ts. */
+  readonly order?: number;
+  /** The location in a pack. Absent if the object has its own file. */
+  readonly place?: PackLocation;
+  /** Present for an object from a multipart upload. */
+  readonly parts?: ObjectParts;
+}
+
+/** What a copied object or part remembers of its source. */
+export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier'>> {
+  /** For a copy onto itself, the source's `attributesOf`. If-Match then requires that they are unchanged. */
+  readonly self?: string;
+}
+
+/** Identifies the metadata, tags and lock of an object, which its ETag does not cover. */
+export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
+  [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
+
+/** Charges a row whose id begins with a bucket's name, and the content of its `size`, to the owner of that bucket. */
+export const toBucketOfId: Charges<object> = {
+  of: ({ id, value }) => ({
+    bucket: id.slice(0, id.indexOf('/')),
+    contentBytes: 'size' in value ? Number(value.size) : 0,
+  }),
+};
+
+/** The current version of each object: `<bucket>/<key>`. */
+export const objectTable = defineTable<ObjectRow>({
+  name: 'object',
+  sinceSchema: 9,
+  secret: 'data-key',
+  backup: 'async',
+  isDeciding: false,
+  onReset: 'clear',
+  token: 'none',
+  files: { of: (row) => [contentFile(row)] },
+  charges: toBucketOfId,
+});
+
+export type StoredBucket = Stored<BucketRow>;
+export type StoredObject = Stored<ObjectRow>;
+
+/** Buckets by owner: `<account>/<bucket>`. */
+export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
+  name: 'bucket-by-account',
+  sources: [
+    indexSource(bucketTable, ({ id, value: { account, region, created } }) => [
+      [bucketByAccountRowId(account, id), { region, created }],
+    ]),
+  ],
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+});
+
+export const bucketByAccountRowId = (account: AccountId, bucket: string): string => `${account}/${bucket}`;
+export const objectRowId = (bucket: string, key: string): string => `${bucket}/${key}`;
+
+/** Returns the row of a bucket, synchronously if it is cached. */
+export const getBucket = (rows: Rows, bucket: string): StoredBucket | Promise<StoredBucket | undefined> =>
+  rows.peek(bucketTable, bucket) ?? rows.get(bucketTable, bucket);
+
+/** Returns the row of an object's current version, synchronously if it is cached. */
+export function getObject(
+  rows: Rows,
+  bucket: string,
+  key: string,
+): StoredObject | Promise<StoredObject | undefined> {
+  const rowId = objectRowId(bucket, key);
+  return rows.peek(objectTable, rowId) ?? rows.get(objectTable, rowId);
+}
+
+/** Returns the binding for a hexadecimal generation. It does not depend on the object's version id. */
+export const bindingOf = (bucket: string, key: string, generation: string): ObjectBinding => ({
+  bucket,
+  key,
+  version: 'null',
+  generation: Buffer.from(generation, 'hex'),
+});
+
+/** Returns where the content of an object or a part is stored. For a multipart object, that is its part list. */
+export const contentFile = ({
+  generation,
+  gmac,
+  place,
+  parts,
+  size,
+}: Pick<ObjectRow, 'generation' | 'gmac' | 'place' | 'parts' | 'size'>): FileRef => ({
+  path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
+  range: place ?? 'whole',
+  isList: parts !== undefined,
+  gmac,
+  ...(place ? { generation } : { sizes: sealedSizes(parts?.list ?? size) }),
+});
+
+/** The row of a part does not say whether it has one layer of encryption or two. */
+const sealedSizes = (size: number) => ({
+  min: manifestOffset(size) + TAG_SIZE,
+  max: manifestOffset(innerSize(size)) + MANIFEST_MAX,
+});

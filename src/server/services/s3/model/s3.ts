@@ -1,0 +1,95 @@
+/** The call, the target and the dependencies that an S3 operation receives. */
+
+import type { Call } from '../../../../base/aws/call.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import type { ServiceError } from '../../../../base/errors.ts';
+import type { Region } from '../../../../base/ids.ts';
+import type { LruCache } from '../../../../base/lru-cache.ts';
+import type { Ledger } from '../../../platform/api/ledger.ts';
+import type { Authorizer } from '../../../platform/auth/authorizer.ts';
+import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { DiskReserve } from '../content/disk-reserve.ts';
+import type { ContentStore } from '../content/store.ts';
+import type { ObjectKeys } from '../envelope/object-keys.ts';
+import type { PartList } from '../envelope/part-list.ts';
+import type { EarlyReply } from './early-reply.ts';
+import type { S3Action } from './effects.ts';
+import type { ObjectName } from './names.ts';
+import type { ObjectReads } from './object-reads.ts';
+import type { StoredBucket } from './rows.ts';
+import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
+import type { Tags } from './tags.ts';
+
+export interface CustomerKey {
+  readonly bytes: Buffer;
+  /** Base64. */
+  readonly md5: string;
+}
+
+/** The keys of one request. */
+export interface CustomerKeys {
+  readonly customerKey?: CustomerKey;
+  /** The key of the object that is copied. */
+  readonly sourceCustomerKey?: CustomerKey;
+}
+
+export type S3Call = Call<RowsChange> & CustomerKeys;
+
+export interface S3 {
+  readonly rows: Rows;
+  readonly authorizer: Authorizer;
+  /** Replace users and roles in a policy by their unique ids, and back. */
+  readonly principals: {
+    /** Rejects with ServiceError for a user or role that does not exist. */
+    toIds(policy: string): Promise<string>;
+    toArns(policy: string): Promise<string>;
+  };
+  readonly keys: ObjectKeys;
+  readonly content: ContentStore;
+  /** Recently read part lists, by bucket, key and generation. */
+  readonly partLists: LruCache<PartList>;
+  readonly reclaimer: StorageReclaimer;
+  readonly ledger: Pick<Ledger, 'reserve'>;
+  /** Present if other nodes write too. It brings the cache of rows up to date. */
+  readonly catchUp?: (() => Promise<unknown>) | undefined;
+  /** Present in the copy that one call receives. */
+  readonly objectReads?: ObjectReads;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
+  /**
+   * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
+   * wrong, this is the last trusted time (server/platform/jobs/clock-guard.ts). `since` is when the version was written.
+   */
+  readonly trustedTime: (since: number) => Promise<number>;
+  /** The setting `regions`. If it is empty, the server accepts requests for all Regions. */
+  readonly regions: readonly Region[];
+  /** The URL scheme with which clients reach the server. */
+  readonly scheme: 'http' | 'https';
+}
+
+/** Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix. */
+export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
+
+export interface S3Target {
+  readonly name: string;
+  readonly key: string;
+  readonly bucket: StoredBucket | undefined;
+  /** Present if the response may start before the operation ends. */
+  readonly early?: EarlyReply | undefined;
+  /** The bucket that is copied from. */
+  readonly from?: StoredBucket | undefined;
+  /** For a batch operation, the objects for which the caller lacks permission. */
+  readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
+  /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
+  may(action: S3Action, object?: ObjectFacts): Promise<boolean>;
+  /** Like `may`, for the source of a copy. */
+  mayFrom?(action: S3Action): Promise<boolean>;
+}
+
+/** What a request asks of one object, apart from its headers. */
+export interface ObjectFacts extends ObjectName {
+  /** The ETag of an item of a batch. */
+  readonly ifMatch?: string | undefined;
+  /** The tags that a copy inherits from its source. */
+  readonly newTags?: Tags;
+}

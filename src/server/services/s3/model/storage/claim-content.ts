@@ -1,0 +1,99 @@
+/** Checks at the start that the settings name the place where this server's content is. */
+import { join } from 'node:path';
+import { readFileIfExists } from '../../../../../base/files/durable-file.ts';
+import { BucketError } from '../../../../platform/bucket/errors.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
+import {
+  checkUnused,
+  type Marker,
+  newMarker,
+  parseMarker,
+  RESTORED_MARKER,
+  readMarker,
+} from '../../content/bucket/marker.ts';
+import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
+import { partTable } from '../multipart/upload-rows.ts';
+import { dropParts } from '../multipart/uploads.ts';
+import { contentTables } from '../versions/version-rows.ts';
+import { endedUploads, KEEP_CONTENT } from './sweep.ts';
+
+const HOW_TO_MOVE = 'To move objects, back up and restore: docs/operate/buckets.md.';
+
+const refusal = (message: string): BucketError => new BucketError('refused', message);
+
+async function restoredMarker(data: string): Promise<Marker | undefined> {
+  const text = await readFileIfExists(join(data, RESTORED_MARKER));
+  return text === undefined ? undefined : parseMarker(text);
+}
+
+/** Rejects if the content is in a bucket. */
+export async function claimFolder(rows: Rows, data: string): Promise<void> {
+  const claim = (await getClaim(rows))?.value;
+  if (!claim?.previous && (await restoredMarker(data)) === undefined) return;
+  const where = claim ? `${claim.url} at ${claim.endpoint}` : 'the bucket that it was restored into';
+  throw refusal(`The objects of this server are in ${where}. Name it with --objects. ${HOW_TO_MOVE}`);
+}
+
+/**
+ * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. A known bucket
+ * that is down or refuses requests does not stop the start, because KMS does not need it. The upkeep reports it.
+ */
+export async function claimBucket(
+  bucket: ContentBucket,
+  ownership: Ownership,
+  rows: Rows,
+  data: string,
+  now: number,
+): Promise<void> {
+  const claim = (await getClaim(rows))?.value;
+  if (claim === undefined || claim.previous === null) {
+    const restored = await restoredMarker(data);
+    if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
+    await checkOwner(bucket, restored);
+    for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
+    return ownership.record(restored, restored.lease, now);
+  }
+  if (!ownership.isHere(claim)) {
+    await checkOwner(bucket, claim, ` This server last used ${claim.url} at ${claim.endpoint}.`);
+    return ownership.record(claim, claim.previous, now);
+  }
+  const found = await readMarker(bucket.client).catch((error: unknown) => {
+    if (!(error instanceof BucketError)) throw error;
+  });
+  if (found !== undefined && found.owner !== claim.owner)
+    throw refusal(`${claim.url} now belongs to another server. Restore a backup into an unused prefix.`);
+}
+
+async function checkOwner({ client }: ContentBucket, { owner }: Marker, hint = ''): Promise<void> {
+  if ((await readMarker(client))?.owner !== owner)
+    throw refusal(`${client.url} does not have the objects of this server.${hint} ${HOW_TO_MOVE}`);
+  await client.checkAccess();
+}
+
+async function claimUnused(
+  bucket: ContentBucket,
+  ownership: Ownership,
+  rows: Rows,
+  now: number,
+): Promise<void> {
+  const found = await Promise.all([
+    ...contentTables.map((table) => rows.scan(table, '', { limit: 1 })),
+    rows.scan(partTable, '', { limit: 1 }),
+  ]);
+  if (found.some(({ length }) => length > 0))
+    throw refusal(`The objects of this server are in its data folder. Leave out --objects. ${HOW_TO_MOVE}`);
+  // An earlier start may have been killed after it wrote its marker, or another node may be writing it now.
+  const findBegun = async (): Promise<Marker | undefined> => {
+    const claim = (await getClaim(rows))?.value;
+    return claim && (await readMarker(bucket.client))?.owner === claim.owner ? claim : undefined;
+  };
+  const claim = (await getClaim(rows))?.value;
+  if ((await findBegun()) === undefined)
+    await checkUnused(bucket.client).catch(async (error: unknown) => {
+      if ((await findBegun()) === undefined) throw error;
+    });
+  const begun = (await findBegun()) ?? (claim && ownership.isHere(claim) ? claim : undefined);
+  await ownership.record(begun ?? newMarker(), null, now);
+  await ownership.createMarker();
+}

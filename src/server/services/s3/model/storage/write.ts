@@ -1,0 +1,279 @@
+/** Receives a body, encrypts it and writes it to disk. The content is not visible until a row refers to it. */
+import { assertDefined } from '../../../../../base/ids.ts';
+import type { Reservation } from '../../../../platform/api/ledger.ts';
+import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
+import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
+import {
+  type Algorithm,
+  type BodyDigests,
+  createBodyDigester,
+  DEFAULT_ALGORITHM,
+} from '../../content/digests.ts';
+import type { Packed } from '../../content/packs.ts';
+import type { ContentWriter } from '../../content/store.ts';
+import type { ObjectBinding } from '../../envelope/binding.ts';
+import type { Checksum, Manifest } from '../../envelope/manifest.ts';
+import { ObjectKey } from '../../envelope/object-key.ts';
+import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/object-keys.ts';
+import { PACKED_MAX } from '../../envelope/pack-location.ts';
+import { release } from '../../envelope/release.ts';
+import { endStream, startStream } from '../../envelope/sealed-file.ts';
+import { innerSize, sealInner } from '../../envelope/two-layers.ts';
+import { type BodyChecks, checkDigests, digestsFor } from '../checks.ts';
+import { checkCustomerKeysAllowed } from '../customer-key.ts';
+import { checkKmsSignature, contextOf, MANAGED_KEY, type ObjectEncryption } from '../encryption.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
+import { bindingOf, type StoredBucket } from '../rows.ts';
+import type { S3, S3Call } from '../s3.ts';
+
+/** The body to write: the payload of a request, or the content of a copied object. */
+export type Body = Pick<Payload, 'length' | 'trailers'> & AsyncIterable<Buffer>;
+
+export interface EncryptionChoice {
+  readonly encryption: ObjectEncryption;
+  readonly context: Readonly<Record<string, string>> | undefined;
+}
+
+export interface ContentToWrite extends EncryptionChoice {
+  readonly payload: Body;
+  readonly checks: BodyChecks;
+  /** The checksum to compute if the client sent none. Defaults to DEFAULT_ALGORITHM. */
+  readonly checksum?: Algorithm;
+  /** Called before a body that is too large for a pack is read. */
+  readonly beforeLargeBody?: (wrap: Wrap) => Promise<void>;
+}
+
+/** Content that is on the disk, or is being written. */
+export interface SealedContent {
+  readonly generation: string;
+  readonly manifest: Manifest;
+  /** All checksums that were computed over the plaintext. */
+  readonly checksums: readonly Checksum[];
+  /** See `ObjectRow.gmac`. */
+  readonly gmac: string;
+  /** The location of a small object in its pack. It must be durable before a row refers to it. */
+  readonly packed: Packed | undefined;
+}
+
+export interface WrittenContent extends SealedContent {
+  /** The wrapped object key. For a small object the promise may still be pending, and may reject. */
+  readonly wrap: Promise<Wrap>;
+  /** The reservation against the storage limit and the disk. Dispose of it once the commit has succeeded or failed. */
+  readonly reserved?: Disposable;
+}
+
+/** Returns the MD5 of the content under SSE-S3, and otherwise a random ETag that reveals nothing about it. */
+export const etagOf = (algorithm: ObjectEncryption['algorithm'], { md5 }: Pick<Manifest, 'md5'>): string =>
+  algorithm === 'AES256' && md5 !== undefined ? md5 : opaqueEtag();
+
+/**
+ * Writes a body under a new object key. Resolves once the body matches the client's digests and is either durable or
+ * queued for a pack. On failure, nothing is left on disk.
+ */
+export async function writeObject(
+  { payload, checks, checksum = DEFAULT_ALGORITHM, beforeLargeBody, ...how }: ContentToWrite,
+  key: string,
+  bucket: StoredBucket,
+  call: S3Call,
+  s3: S3,
+): Promise<WrittenContent> {
+  using reserved = new DisposableStack();
+  const reservation = reserved.use(await reserveSpace(bucket, payload.length, s3));
+  const generation = s3.content.newName();
+  const { objectKey, wrap } = createObjectKey(how, key, generation, bucket, call, s3);
+  try {
+    // A large body is read only after the key is wrapped, so that a refused upload costs little.
+    if (payload.length > PACKED_MAX) await wrap.then(beforeLargeBody);
+    const wanted = checks.checksum?.algorithm ?? checksum;
+    const digests = digestsFor(checks, how.encryption.algorithm === 'AES256', wanted);
+    const place = { generation, binding: bindingOf(bucket.id, key, generation) };
+    const sealed = await writeSealed({ payload, checks, digests, reservation, ...place }, objectKey, s3);
+    return { ...sealed, wrap, reserved: reserved.move() };
+  } finally {
+    void Promise.allSettled([wrap]).then(() => objectKey.erase());
+  }
+}
+
+/** Returns an empty reservation for an upload. Rejects if `length` bytes exceed the account's limit or the disk. */
+export const reserveSpace = async (
+  bucket: StoredBucket,
+  length: number,
+  { ledger, disk }: S3,
+): Promise<Reservation> => disk.reserve(length, await ledger.reserve(bucket.value.account, length));
+
+/** Generates an object key and starts wrapping it. The caller erases the key, but not before `wrap` has settled. */
+export function createObjectKey(
+  { encryption, context }: EncryptionChoice,
+  key: string,
+  generation: string,
+  bucket: StoredBucket,
+  call: S3Call,
+  { keys }: S3,
+): { readonly objectKey: ObjectKey; readonly wrap: Promise<Wrap> } {
+  const binding = bindingOf(bucket.id, key, generation);
+  if (encryption.algorithm === 'SSE-C') {
+    checkCustomerKeysAllowed(bucket, key, call);
+    const objectKey = ObjectKey.generate();
+    const { bytes } = assertDefined(call.customerKey, 'customer key');
+    return { objectKey, wrap: Promise.resolve(wrapByCustomer(objectKey, binding, bytes)) };
+  }
+  const hasTwoLayers = encryption.algorithm === 'aws:kms:dsse';
+  const objectKey = hasTwoLayers ? ObjectKey.generateForTwoLayers() : ObjectKey.generate();
+  const byRoot = (wrapped: ObjectKey) =>
+    keys.wrap(wrapped, binding, bucket.value.account, { [CONTEXT_KEY]: bucketArn(bucket.id) });
+  const byKms = async (kmsKey = MANAGED_KEY): Promise<Wrap> => {
+    // S3 ignores bucket keys under DSSE-KMS.
+    const bucketKey = encryption.bucketKey === true && !hasTwoLayers;
+    const made = await wrapUnderKms(
+      objectKey,
+      { kmsKey, bucketKey, context, generation },
+      bucket,
+      key,
+      call,
+      { keys },
+    );
+    const outer = objectKey.outer && (await byRoot(objectKey.outer));
+    return { ...made, ...(outer && { outer }) };
+  };
+  const wrap = encryption.algorithm === 'AES256' ? byRoot(objectKey) : byKms(encryption.key);
+  wrap.catch(() => undefined);
+  return { objectKey, wrap };
+}
+
+interface KmsWrapping {
+  /** Any key identifier that KMS accepts. */
+  readonly kmsKey: string;
+  /** Whether the encryption context has the ARN of the bucket instead of the object's. */
+  readonly bucketKey: boolean;
+  /** The encryption context that the client supplied. */
+  readonly context: EncryptionChoice['context'];
+  readonly generation: string;
+}
+
+/** Wraps an object key under a KMS key, adding the ARN of the object or bucket to the encryption context. */
+export async function wrapUnderKms(
+  objectKey: ObjectKey,
+  { kmsKey, bucketKey, context, generation }: KmsWrapping,
+  bucket: StoredBucket,
+  key: string,
+  call: S3Call,
+  { keys }: Pick<S3, 'keys'>,
+): Promise<Wrap> {
+  checkKmsSignature(call);
+  const bound = contextOf(bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key), context);
+  const binding = bindingOf(bucket.id, key, generation);
+  const made = await keys.wrapByKms(objectKey, binding, kmsKey, bound, call);
+  return { ...made, ...(bucketKey && { of: 'bucket' }) };
+}
+
+export interface BodyToSeal {
+  readonly payload: Body;
+  readonly checks: BodyChecks;
+  readonly digests: ReturnType<typeof digestsFor>;
+  readonly generation: string;
+  readonly binding: ObjectBinding;
+  /** Whether to write a file even if the body is small enough for a pack. */
+  readonly ownFile?: boolean;
+  /** Each piece of the payload is added to it before it is written. */
+  readonly reservation?: Reservation;
+}
+
+/** Writes a body under an object key. If that fails, nothing is left of it. */
+export async function writeSealed(
+  body: BodyToSeal,
+  objectKey: ObjectKey,
+  s3: Pick<S3, 'content'>,
+): Promise<SealedContent> {
+  const { outer } = objectKey;
+  if (outer === undefined) return writeLayer(body, objectKey, s3);
+  const { inner, plaintext } = sealedBody(body, objectKey);
+  const sealed = await writeLayer(inner, outer, s3);
+  return { ...sealed, ...(await plaintext) };
+}
+
+type Described = Pick<SealedContent, 'manifest' | 'checksums'>;
+
+function describe(size: number, { md5, checksums }: BodyDigests): Described {
+  const [checksum] = checksums;
+  const manifest = { size, ...(md5 !== undefined && { md5 }), ...(checksum && { checksum }) };
+  return { manifest, checksums };
+}
+
+/** Returns the sealed inner layer as the body for the outer layer. */
+function sealedBody(
+  { payload, checks, digests, reservation, ...place }: BodyToSeal,
+  objectKey: ObjectKey,
+): { readonly inner: BodyToSeal; readonly plaintext: Promise<Described> } {
+  const digester = createBodyDigester(digests);
+  const plaintext = Promise.withResolvers<Described>();
+  async function* digested(): AsyncGenerator<Buffer> {
+    for await (const piece of payload) {
+      await reservation?.grow(piece.length);
+      digester.update(piece);
+      yield piece;
+      release(piece);
+    }
+  }
+  const finish = (size: number): Manifest => {
+    if (size !== payload.length) throw incompleteBody();
+    const computed = digester.digests();
+    checkDigests(computed, checks, payload.trailers);
+    const described = describe(size, computed);
+    plaintext.resolve(described);
+    return described.manifest;
+  };
+  const inner = {
+    // This is a getter because the length of a form's file is known only after it has been read.
+    get length() {
+      return innerSize(payload.length);
+    },
+    trailers: payload.trailers,
+    [Symbol.asyncIterator]: () => sealInner(digested(), objectKey, place.binding, finish),
+  };
+  return {
+    inner: { ...place, payload: inner, checks: {}, digests: digestsFor({}, false) },
+    plaintext: plaintext.promise,
+  };
+}
+
+async function writeLayer(
+  { payload, checks, digests, generation, binding, reservation, ownFile = false }: BodyToSeal,
+  objectKey: ObjectKey,
+  { content }: Pick<S3, 'content'>,
+): Promise<SealedContent> {
+  const stream = startStream(objectKey);
+  const writer = content.createWriter(generation, payload.length, { ownFile, ...stream, ...digests });
+  try {
+    const size = await writePayload(payload, writer, reservation);
+    const computed = await writer.digests();
+    checkDigests(computed, checks, payload.trailers);
+    const described = describe(size, computed);
+    const packed = await writer.finish(endStream(objectKey, binding, stream, described.manifest));
+    return { generation, ...described, gmac: writer.gmac(), packed };
+  } catch (error) {
+    await writer.abort();
+    throw isConnectionReset(error) ? incompleteBody() : error;
+  }
+}
+
+/** Writes the payload and returns its size. Pieces can be released because the payload keeps no reference to them. */
+async function writePayload(
+  payload: Body,
+  writer: ContentWriter,
+  reservation?: Reservation,
+): Promise<number> {
+  let size = 0;
+  for await (const piece of payload) {
+    size += piece.length;
+    const grown = reservation?.grow(piece.length);
+    if (grown !== undefined) await grown;
+    const written = writer.write(piece);
+    if (written !== undefined) await written;
+    release(piece);
+  }
+  if (size !== payload.length) throw incompleteBody();
+  return size;
+}
+
+/** Whether the client disconnected in the middle of the body. */
+const isConnectionReset = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ECONNRESET';

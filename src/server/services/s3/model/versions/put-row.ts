@@ -1,0 +1,185 @@
+/** Commits the row that makes written content the current version of its key. */
+
+import { isDiskFull } from '../../../../../base/outage.ts';
+import { QuotaError } from '../../../../platform/api/limits.ts';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
+import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
+import { checkWrite, type WriteConditions } from '../conditions.ts';
+import { keysAfterWrite, recordMaterial } from '../earlier-keys.ts';
+import { lockFacts, newLock } from '../lock.ts';
+import type { Joined } from '../multipart/join-parts.ts';
+import { partTable, uploadTable } from '../multipart/upload-rows.ts';
+import {
+  attributesOf,
+  bindingOf,
+  type CopiedFrom,
+  getBucket,
+  getObject,
+  type ObjectLock,
+  type ObjectRow,
+  type StoredBucket,
+  type StoredObject,
+} from '../rows.ts';
+import type { S3, S3Call, S3Target } from '../s3.ts';
+import type { WrittenContent } from '../storage/write.ts';
+import { bucketKeyOf, openHead } from '../stored-object.ts';
+import { commitVersions, VersionChange } from './version-change.ts';
+import { versionIdOf } from './version-rows.ts';
+
+export interface ObjectToPut {
+  readonly written: WrittenContent;
+  readonly head: ObjectHead;
+  readonly copied?: CopiedFrom;
+  readonly conditions: WriteConditions;
+  /** Whether the object existed when the request or the multipart upload began. */
+  readonly existed?: boolean | undefined;
+  /** The requested lock, before the bucket's default is applied. */
+  readonly lock?: ObjectLock | undefined;
+  /** Set for a multipart object. The same commit deletes the upload. */
+  readonly multipart?: Pick<Joined, 'checksum' | 'parts' | 'size' | 'upload' | 'unchanged'>;
+}
+
+/** Computes `ObjectToPut.existed`, which only If-None-Match needs. Call it before reading the body. */
+export const existsBefore = async (
+  { ifNoneMatch }: WriteConditions,
+  { name, key }: Pick<S3Target, 'name' | 'key'>,
+  { rows }: Pick<S3, 'rows'>,
+): Promise<boolean> => ifNoneMatch !== undefined && (await getObject(rows, name, key)) !== undefined;
+
+/**
+ * Commits the object's row, and starts reclaiming any content that it replaces. Resolves once the row is durable. If
+ * the commit is refused, the previous object remains.
+ */
+export async function putRow(
+  put: ObjectToPut,
+  target: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
+  call: S3Call,
+  s3: S3,
+): Promise<ObjectRow> {
+  const { written } = put;
+  try {
+    // A multipart object may conflict on its parts, which only the caller can reread.
+    return await retryConflicts(
+      () => replaceRow(put, target, call, s3),
+      () => put.multipart === undefined,
+    );
+  } catch (error) {
+    // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start. Packed
+    // content is always safe to discard, because compaction checks the rows first.
+    if (
+      written.packed !== undefined ||
+      error instanceof RestXmlError ||
+      error instanceof QuotaError ||
+      isConflict(error)
+    )
+      discard(written, s3);
+    if (isDiskFull(error)) void s3.reclaimer.freeDiskSpace();
+    throw error;
+  } finally {
+    written.reserved?.[Symbol.dispose]();
+    if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
+  }
+}
+
+/** Frees content that no row refers to. */
+function discard({ generation, packed }: WrittenContent, { content, reclaimer }: S3): void {
+  if (packed === undefined) content.remove([generation]);
+  else reclaimer.addGarbage(packed.place.size);
+}
+
+async function replaceRow(
+  { written, head, conditions, existed, lock: asked, multipart, copied }: ObjectToPut,
+  { name, key, bucket: known, early }: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
+  call: S3Call,
+  s3: S3,
+): Promise<ObjectRow> {
+  // The body may have taken long, and another bucket may have the name now.
+  const bucket = await getBucket(s3.rows, name);
+  if (bucket === undefined || bucket.value.key !== known?.value.key) throw noSuchBucket(name);
+  const { generation, gmac, manifest, packed } = written;
+  // Members are in sorted order, which canonical-json.ts encodes faster.
+  const { checksum } = multipart ?? manifest;
+  const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
+  const sealed = await sealedHead(bucket, key, generation, described, s3);
+  const wrap = await written.wrap;
+  const lock = newLock(bucket.value.lock, asked, call.time);
+  const uploadRemoval = multipart
+    ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete))
+    : {};
+  const versions = await VersionChange.begin(bucket, key, s3.rows);
+  await checkConditions(conditions, bucket, key, versions.current, s3);
+  if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
+  const modified = versions.current?.value.modified ?? 0;
+  if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
+    throw conditionalConflict('If-Match', key);
+  const sources: readonly CopiedFrom[] =
+    multipart?.unchanged.map((part) => part.value) ?? (copied ? [copied] : []);
+  const current = versions.current?.value;
+  if (
+    conditions.ifMatch !== undefined &&
+    current &&
+    sources.some(({ self }) => self && self !== attributesOf(current))
+  )
+    throw conditionalConflict('If-Match', key);
+  const { order, version: next } = await versions.nextName();
+  const version = early ? early.settle(next) : next;
+  const value: ObjectRow = {
+    // A long write begins at `call.time`, but the old row exists until the commit.
+    earlier: keysAfterWrite(
+      sources.flatMap(({ earlier = [] }) => earlier),
+      current,
+      wrap,
+      bucket,
+      s3.clock.now(),
+    ),
+    generation,
+    gmac,
+    head: sealed,
+    ...(lock && { lock }),
+    modified: call.time,
+    ...(order !== undefined && { order }),
+    ...(multipart && { parts: multipart.parts }),
+    ...(packed && { place: packed.place }),
+    size: multipart?.size ?? manifest.size,
+    ...(version !== undefined && { version }),
+    wrap,
+  };
+  versions.put(value);
+  recordMaterial(call.record, wrap, bucket, s3.clock.now());
+  if (lock !== undefined)
+    call.record.additionalEventData = {
+      ...call.record.additionalEventData,
+      versionId: versionIdOf(value),
+      objectLock: lockFacts(lock),
+    };
+  const more = packed
+    ? { ...uploadRemoval, after: packed.durable }
+    : joinChanges(uploadRemoval, await s3.content.adopt(generation));
+  // The commit charges the same bytes.
+  written.reserved?.[Symbol.dispose]();
+  await commitVersions([versions], more, bucket, call, s3);
+  return value;
+}
+
+async function checkConditions(
+  conditions: WriteConditions,
+  bucket: StoredBucket,
+  key: string,
+  old: StoredObject | undefined,
+  s3: S3,
+): Promise<void> {
+  if (conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined) return;
+  const etag = old && (await openHead(bucket, key, old, s3)).head.etag;
+  checkWrite(conditions, etag, () => noSuchKey(key));
+}
+
+const kindOf = ({ value: _, ...kind }: Checksum): ChecksumKind => kind;
+
+async function sealedHead(bucket: StoredBucket, key: string, generation: string, head: ObjectHead, s3: S3) {
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  return bucketKey.sealHead(bindingOf(bucket.id, key, generation), head).toString('base64');
+}

@@ -1,0 +1,122 @@
+/** Deletes objects and versions. All deletions of a request are committed together. */
+import { ServiceError } from '../../../../../base/errors.ts';
+import { type JsonObject, withoutUndefined } from '../../../../../base/text/json.ts';
+import { noSuchKey, preconditionFailed } from '../../errors.ts';
+import { type DeleteConditions, failedCondition, isConditional } from '../conditions.ts';
+import { isLocked, lockedObject } from '../lock.ts';
+import type { StoredBucket } from '../rows.ts';
+import type { S3, S3Call } from '../s3.ts';
+import { openHead } from '../stored-object.ts';
+import { findVersion } from './find-version.ts';
+import { commitVersions, VersionChange } from './version-change.ts';
+import { isMarker, isObject, type StoredVersion, versionIdOf } from './version-rows.ts';
+
+export interface Removal extends DeleteConditions {
+  readonly key: string;
+  /** Whether the caller requested a bypass of GOVERNANCE retention and is permitted it. */
+  readonly bypasses?: boolean;
+  /**
+   * The version to delete permanently. If absent, the object is deleted, or gets a delete marker if it is versioned.
+   */
+  readonly version?: string | undefined;
+}
+
+export interface Removed {
+  /** The version that was removed, if the request named one. */
+  readonly version?: string;
+  /** The id of the delete marker that was created or removed. */
+  readonly marker?: string;
+}
+
+/** Returns the outcome of each removal, in order. An unconditional removal of a missing object succeeds. */
+export async function removeObjects(
+  bucket: StoredBucket,
+  removals: readonly Removal[],
+  call: S3Call,
+  s3: S3,
+): Promise<readonly (Removed | ServiceError)[]> {
+  const byKey = Map.groupBy(removals, ({ key }) => key);
+  const outcomes = new Map<Removal, Removed | ServiceError>();
+  const changes = await Promise.all(
+    [...byKey].map(([key, ofKey]) => removeVersions(bucket, key, ofKey, outcomes, call, s3)),
+  );
+  const written = changes.filter(({ change }) => change.put !== undefined);
+  const changed = new Set([...byKey.keys()].filter((_, i) => changes[i]?.change.put !== undefined));
+  call.record.additionalEventData = {
+    ...call.record.additionalEventData,
+    objects: listRemoved(removals, outcomes, changed),
+  };
+  if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
+  return removals.map((removal) => outcomes.get(removal) ?? {});
+}
+
+/** Returns the removals that succeeded, as the journal names them. Keys that do not change are left out. */
+function listRemoved(
+  removals: readonly Removal[],
+  outcomes: ReadonlyMap<Removal, Removed | ServiceError>,
+  changed: ReadonlySet<string>,
+): readonly JsonObject[] {
+  return removals.flatMap<JsonObject>((removal) => {
+    const outcome = outcomes.get(removal);
+    if (outcome instanceof ServiceError || !changed.has(removal.key)) return [];
+    return withoutUndefined({
+      key: removal.key,
+      versionId: removal.version,
+      deleteMarkerVersionId: outcome?.marker,
+    });
+  });
+}
+
+/** Prepares the removals for one key: it removes the specified versions first, then adds any delete marker. */
+async function removeVersions(
+  bucket: StoredBucket,
+  key: string,
+  removals: readonly Removal[],
+  outcomes: Map<Removal, Removed | ServiceError>,
+  call: S3Call,
+  s3: S3,
+): Promise<VersionChange> {
+  const change = await VersionChange.begin(bucket, key, s3.rows);
+  const gone = new Map<string, StoredVersion>();
+  let bypasses = false;
+  let hides = false;
+  for (const removal of removals) {
+    const { version } = removal;
+    const found = version === undefined ? change.current : await findVersion(bucket, key, version, s3.rows);
+    bypasses ||= removal.bypasses === true;
+    const error = await obstacleTo(removal, found, bucket, s3);
+    if (error !== undefined) {
+      outcomes.set(removal, error);
+      continue;
+    }
+    if (version === undefined && bucket.value.versioning !== undefined) hides = true;
+    else if (found !== undefined) gone.set(found.id, found);
+    const marker = found !== undefined && isMarker(found.value) && { marker: versionIdOf(found.value) };
+    if (version !== undefined) outcomes.set(removal, { version, ...marker });
+  }
+  if (gone.size > 0) await change.remove([...gone.values()], bypasses);
+  if (!hides) return change;
+  const made = { marker: true, modified: call.time, ...(await change.nextName()) } as const;
+  change.putMarker(made);
+  for (const removal of removals)
+    if (removal.version === undefined && !outcomes.has(removal))
+      outcomes.set(removal, { marker: versionIdOf(made) });
+  return change;
+}
+
+/** Returns the error if Object Lock or a failed condition prevents the removal. */
+async function obstacleTo(
+  removal: Removal,
+  row: StoredVersion | undefined,
+  bucket: StoredBucket,
+  s3: S3,
+): Promise<ServiceError | undefined> {
+  const { version, bypasses = false } = removal;
+  if (version !== undefined && row !== undefined && isObject(row))
+    if (await isLocked(row.value, bypasses, s3)) return lockedObject();
+  if (!isConditional(removal)) return undefined;
+  if (row === undefined || !isObject(row)) return noSuchKey(removal.key);
+  const { head } = await openHead(bucket, removal.key, row, s3);
+  const failed = failedCondition(removal, { ...row.value, etag: head.etag });
+  return failed === undefined ? undefined : preconditionFailed(failed);
+}

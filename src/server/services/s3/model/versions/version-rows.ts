@@ -1,0 +1,88 @@
+/**
+ * Rows of table `object-version` (docs/internals/formats/stored-object.md, "Versions"). The versions of a key sort newest first.
+ * The version `null` has a fixed place before them, so that it is found without an index.
+ */
+
+import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import type { Stored } from '../../../../platform/database/rows-contract.ts';
+import { defineTable, type Table } from '../../../../platform/database/table.ts';
+import { contentFile, type ObjectRow, objectTable, toBucketOfId } from '../rows.ts';
+
+/** A delete marker, which hides an object but keeps its older versions. */
+export interface MarkerRow {
+  readonly marker: true;
+  /** Milliseconds since the epoch. */
+  readonly modified: number;
+  readonly order?: number;
+  readonly version?: string;
+}
+export type VersionRow = ObjectRow | MarkerRow;
+
+/** Their older versions, and delete markers: server/services/s3/model/versions/version-rows.ts. */
+export const versionTable = defineTable<VersionRow>({
+  name: 'object-version',
+  sinceSchema: 9,
+  secret: 'data-key',
+  backup: 'async',
+  isDeciding: false,
+  onReset: 'clear',
+  token: 'none',
+  files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },
+  charges: toBucketOfId,
+});
+export type StoredVersion = Stored<VersionRow>;
+/** Tables whose rows refer to object content. Current objects MUST come first (`ContentRows`). */
+export const contentTables: readonly Table<VersionRow>[] = [objectTable, versionTable];
+
+export const isMarker = (row: VersionRow): row is MarkerRow => 'marker' in row;
+export const isObject = (row: StoredVersion): row is Stored<ObjectRow> => !isMarker(row.value);
+
+export const NULL_VERSION = 'null';
+const ID = /^[0-9a-f]{32}$/;
+const ORDER_DIGITS = 12;
+export const LAST_ORDER = 16 ** ORDER_DIGITS - 1;
+const RANDOM_SIZE = 10;
+
+/** Returns `order` followed by random digits, which keep the id unique even if a restored store repeats `order`. */
+export const newVersionId = (order: number): string =>
+  order.toString(16).padStart(ORDER_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
+/** Whether the text is `null` or 32 lowercase hexadecimal digits. */
+export const isVersionId = (text: string): boolean => text === NULL_VERSION || ID.test(text);
+
+/** Returns the version id that clients see, which is the string `null` if the row has none. */
+export const versionIdOf = ({ version = NULL_VERSION }: Pick<VersionRow, 'version'>): string => version;
+
+/** Returns the sequence number of a version within its key. Newer versions have higher numbers. */
+export const orderOf = ({ version, order = 0 }: Pick<VersionRow, 'version' | 'order'>): number =>
+  version === undefined ? order : orderOfId(version);
+/** Extracts the sequence number from a version id other than `null`. */
+export const orderOfId = (version: string): number => Number.parseInt(version.slice(0, ORDER_DIGITS), 16);
+
+/**
+ * Terminates the key in a row id. U+0001 within a key is escaped as U+0001 U+0002, so that ids always sort like their
+ * keys.
+ */
+const END = '\u0001\u0001';
+const escapeKey = (key: string): string => key.replaceAll('\u0001', '\u0001\u0002');
+const unescapeKey = (text: string): string => text.replaceAll('\u0001\u0002', '\u0001');
+
+/** Returns the row id prefix for the versions of all keys that begin with `prefix`. */
+export const versionsWithPrefix = (bucket: string, prefix: string): string =>
+  `${bucket}/${escapeKey(prefix)}`;
+/** Returns the row id prefix for the versions of one key. */
+export const versionsOf = (bucket: string, key: string): string => versionsWithPrefix(bucket, key) + END;
+
+/** Returns the table and id of a version's row. The order is inverted so that newer versions sort first. */
+export const versionAt = (bucket: string, key: string, order: number): string =>
+  versionsOf(bucket, key) + (LAST_ORDER - order).toString(16).padStart(ORDER_DIGITS, '0');
+
+export const nullVersion = (bucket: string, key: string): string => `${versionsOf(bucket, key)}-null`;
+/** Returns the table and id under which a noncurrent version or a delete marker is stored. */
+export const placeOfVersion = (bucket: string, key: string, row: VersionRow) =>
+  row.version === undefined ? nullVersion(bucket, key) : versionAt(bucket, key, orderOf(row));
+
+/** Extracts the object's key from a row id. */
+export function keyOfVersion(bucket: string, id: string): string {
+  const name = id.slice(bucket.length + 1);
+  return unescapeKey(name.slice(0, name.lastIndexOf(END)));
+}

@@ -1,0 +1,120 @@
+/**
+ * Reads of bucket settings that cannot be changed yet. They return the same as a new bucket on AWS, which matches how
+ * buckets behave here. Clients query these settings routinely, and treat any other error as a failure.
+ */
+import { assertDefined } from '../../../../base/ids.ts';
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
+import { operation, type S3Operation } from '../operation.ts';
+
+interface Setting {
+  readonly name: string;
+  readonly marker: string;
+  /** The query parameter that selects one of several configurations. */
+  readonly requires?: 'id';
+  readonly query?: readonly string[];
+  readonly action: S3Operation['action'];
+  readonly answer: Answer;
+}
+type Answer =
+  | readonly [root: string, members: XmlElement]
+  | { readonly code: string; readonly message: string };
+
+const none = (code: string, message: string): Answer => ({ code, message });
+const noConfiguration = none('NoSuchConfiguration', 'The specified configuration does not exist.');
+const emptyList = { IsTruncated: 'false' };
+
+const settings: readonly Setting[] = [
+  {
+    name: 'GetBucketLogging',
+    marker: 'logging',
+    action: 's3:GetBucketLogging',
+    answer: ['BucketLoggingStatus', {}],
+  },
+  {
+    name: 'GetBucketNotificationConfiguration',
+    marker: 'notification',
+    action: 's3:GetBucketNotification',
+    answer: ['NotificationConfiguration', {}],
+  },
+  {
+    name: 'GetBucketReplication',
+    marker: 'replication',
+    action: 's3:GetReplicationConfiguration',
+    answer: none('ReplicationConfigurationNotFoundError', 'The replication configuration was not found'),
+  },
+  {
+    name: 'GetBucketWebsite',
+    marker: 'website',
+    action: 's3:GetBucketWebsite',
+    answer: none('NoSuchWebsiteConfiguration', 'The specified bucket does not have a website configuration'),
+  },
+  {
+    name: 'GetBucketAccelerateConfiguration',
+    marker: 'accelerate',
+    action: 's3:GetAccelerateConfiguration',
+    answer: ['AccelerateConfiguration', {}],
+  },
+  {
+    name: 'GetBucketRequestPayment',
+    marker: 'requestPayment',
+    action: 's3:GetBucketRequestPayment',
+    answer: ['RequestPaymentConfiguration', { Payer: 'BucketOwner' }],
+  },
+  {
+    name: 'GetBucketAbac',
+    marker: 'abac',
+    action: 's3:GetBucketABAC',
+    answer: ['AbacStatus', { Status: 'Disabled' }],
+  },
+  ...listed('IntelligentTiering', 'intelligent-tiering', 'ListBucketIntelligentTieringConfigurationsOutput'),
+  ...listed('Analytics', 'analytics', 'ListBucketAnalyticsConfigurationResult'),
+  ...listed('Inventory', 'inventory', 'ListInventoryConfigurationsResult'),
+  ...listed('Metrics', 'metrics', 'ListMetricsConfigurationsResult'),
+];
+
+/** A bucket can have several of these settings: a request names one by its id, or lists all. */
+function listed(
+  kind: 'Analytics' | 'IntelligentTiering' | 'Inventory' | 'Metrics',
+  marker: string,
+  root: string,
+): readonly Setting[] {
+  const action = `s3:Get${kind}Configuration` as const;
+  return [
+    {
+      name: `GetBucket${kind}Configuration`,
+      marker,
+      requires: 'id',
+      query: ['id'],
+      action,
+      answer: noConfiguration,
+    },
+    {
+      name: `ListBucket${kind}Configurations`,
+      marker,
+      query: ['continuation-token'],
+      action,
+      answer: [root, emptyList],
+    },
+  ];
+}
+
+export const unchangedSettings: readonly S3Operation[] = settings.map(
+  ({ name, marker, requires, query, action, answer }) =>
+    operation(name, {
+      method: 'GET',
+      on: 'bucket',
+      marker: [marker],
+      ...(requires !== undefined && { requires }),
+      action,
+      readOnly: true,
+      ...(query !== undefined && { query }),
+      decode: () => null,
+      run(_, target) {
+        const { id } = assertDefined(target.bucket, 'bucket');
+        if ('code' in answer)
+          throw new RestXmlError(404, answer.code, answer.message, { elements: { BucketName: id } });
+        return { xml: answer };
+      },
+    }),
+);

@@ -1,0 +1,166 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
+import { invalidArgument } from '../errors.ts';
+import { checksumKindXml } from '../model/checks.ts';
+import { commonPrefix, PageSize } from '../model/listing.ts';
+import type { StoredBucket } from '../model/rows.ts';
+import type { S3 } from '../model/s3.ts';
+import { openHead } from '../model/stored-object.ts';
+import { findVersion } from '../model/versions/find-version.ts';
+import { type ReadVersion, VersionReader } from '../model/versions/version-reader.ts';
+import {
+  isObject,
+  LAST_ORDER,
+  NULL_VERSION,
+  orderOf,
+  orderOfId,
+  versionIdOf,
+} from '../model/versions/version-rows.ts';
+import { operation } from '../operation.ts';
+import { storageClassOf } from './shared/headers.ts';
+import {
+  encoderOf,
+  type ListParameters,
+  listParameters,
+  parseList,
+  textParameter,
+  xmlTime,
+} from './shared/list-reply.ts';
+import { parseVersionId } from './shared/object-read.ts';
+
+interface Input extends ListParameters {
+  readonly keyMarker: string;
+  /** Empty for none. */
+  readonly versionMarker: string;
+}
+interface Listing {
+  /** Strings are common prefixes. */
+  readonly entries: readonly (ReadVersion | string)[];
+  readonly truncated: boolean;
+}
+
+/** S3 API reference, "ListObjectVersions". */
+export const listObjectVersions = operation<Input>('ListObjectVersions', {
+  method: 'GET',
+  on: 'bucket',
+  marker: ['versions'],
+  action: 's3:ListBucketVersions',
+  readOnly: true,
+  query: [...listParameters, 'key-marker', 'version-id-marker'],
+  decode(request) {
+    const keyMarker = textParameter(request, 'key-marker');
+    const versionMarker = request.query.get('version-id-marker') ?? '';
+    if (versionMarker !== '') {
+      parseVersionId(versionMarker, 'version-id-marker');
+      if (keyMarker === '') {
+        const message = 'A version-id marker cannot be specified without a key marker.';
+        throw invalidArgument(message, 'version-id-marker', versionMarker);
+      }
+    }
+    return { ...parseList(request), keyMarker, versionMarker };
+  },
+  audit: ({ prefix }) => ({ prefix }),
+  async run(input, target, _, s3) {
+    const bucket = assertDefined(target.bucket, 'bucket');
+    const { prefix, delimiter, max, encoding, keyMarker, versionMarker } = input;
+    const encode = encoderOf(encoding);
+    const { entries, truncated } = await list(input, bucket, s3);
+    const versions: XmlElement[] = [];
+    const CommonPrefixes: XmlElement[] = [];
+    for (const entry of entries) {
+      await yieldIfDue();
+      if (typeof entry === 'string') {
+        CommonPrefixes.push({ Prefix: encode(entry) });
+        continue;
+      }
+      const { key, row, isLatest } = entry;
+      const facts = {
+        Key: encode(key),
+        VersionId: versionIdOf(row.value),
+        IsLatest: String(isLatest),
+        LastModified: xmlTime(row.value.modified),
+        Owner: { ID: bucket.value.account },
+      };
+      if (!isObject(row)) {
+        versions.push({ DeleteMarker: facts });
+        continue;
+      }
+      const { head } = await openHead(bucket, key, row, s3);
+      versions.push({
+        Version: {
+          ...facts,
+          ETag: `"${head.etag}"`,
+          ...(head.checksum && checksumKindXml(head.checksum)),
+          Size: String(row.value.size),
+          StorageClass: storageClassOf(head),
+        },
+      });
+    }
+    const last = truncated ? entries.at(-1) : undefined;
+    return {
+      xml: [
+        'ListVersionsResult',
+        {
+          Name: bucket.id,
+          Prefix: encode(prefix),
+          KeyMarker: encode(keyMarker),
+          VersionIdMarker: versionMarker,
+          ...(typeof last === 'string' && { NextKeyMarker: encode(last) }),
+          ...(typeof last === 'object' && {
+            NextKeyMarker: encode(last.key),
+            NextVersionIdMarker: versionIdOf(last.row.value),
+          }),
+          ...(delimiter !== '' && { Delimiter: encode(delimiter) }),
+          MaxKeys: String(max),
+          ...(encoding !== undefined && { EncodingType: encoding }),
+          IsTruncated: String(truncated),
+          '#elements': versions,
+          CommonPrefixes,
+        },
+      ],
+    };
+  },
+});
+
+/** The number of rows per read if there is a delimiter. It is low because many rows may be skipped. */
+const PAGE_OF_PREFIXES = 50;
+
+async function list(input: Input, bucket: StoredBucket, s3: S3): Promise<Listing> {
+  const { prefix, delimiter, max, keyMarker } = input;
+  const entries: (ReadVersion | string)[] = [];
+  if (max === 0) return { entries, truncated: false };
+  const reader = await VersionReader.open(s3.rows, {
+    bucket: bucket.id,
+    prefix,
+    after: keyMarker,
+    order: await orderOfMarker(input, bucket, s3),
+    page: delimiter === '' ? max + 1 : PAGE_OF_PREFIXES,
+  });
+  // A common prefix that the marker is in is not listed again.
+  const passed = commonPrefix(keyMarker, prefix, delimiter);
+  if (passed !== undefined) reader.skip(passed);
+  const size = new PageSize(max);
+  for (;;) {
+    const next = await reader.next();
+    if (next === undefined) return { entries, truncated: false };
+    const common = commonPrefix(next.key, prefix, delimiter);
+    if (common !== undefined) reader.skip(common);
+    // Keys that continue a prefix with the highest code point are skipped only a page at a time.
+    if (common !== undefined && (common === passed || common === entries.at(-1))) continue;
+    if (!size.admit(common ?? next.key)) return { entries, truncated: true };
+    entries.push(common ?? next);
+  }
+}
+
+/** If the marker is a deleted `null` version, the listing restarts its key: duplicates are better than omissions. */
+async function orderOfMarker(
+  { keyMarker, versionMarker }: Input,
+  bucket: StoredBucket,
+  { rows }: S3,
+): Promise<number | undefined> {
+  if (versionMarker === '') return undefined;
+  if (versionMarker !== NULL_VERSION) return orderOfId(versionMarker);
+  const found = await findVersion(bucket, keyMarker, NULL_VERSION, rows);
+  return found === undefined ? LAST_ORDER : orderOf(found.value);
+}

@@ -1,0 +1,50 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { invalidBucketState, notImplemented } from '../errors.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import type { BucketRow } from '../model/rows.ts';
+import { operation } from '../operation.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly status: NonNullable<BucketRow['versioning']>;
+}
+
+/** S3 API reference, "PutBucketVersioning". The exclusive lock waits for writes that use the previous setting. */
+export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['versioning'],
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  decode({ head, body }) {
+    const document = parseXml(body, 'VersioningConfiguration').only('Status', 'MfaDelete', 'MFADelete');
+    const mfa = document.one('MfaDelete') ?? document.one('MFADelete');
+    if (mfa !== undefined && mfa.token !== 'Disabled') throw notImplemented('MfaDelete');
+    const status = document.one('Status')?.token;
+    if (status === undefined)
+      throw new RestXmlError(
+        400,
+        'IllegalVersioningConfigurationException',
+        'The Versioning element must be specified',
+      );
+    if (status !== 'Enabled' && status !== 'Suspended') throw malformedXml();
+    return { head, body, status };
+  },
+  audit: ({ status }) => ({ VersioningConfiguration: { Status: status } }),
+  async run({ head, body, status }, target, call) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(target.bucket, 'bucket');
+    if (bucket.value.lock !== undefined && status !== 'Enabled')
+      throw invalidBucketState(
+        'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
+      );
+    await changeBucket(target, { versioning: status }, call);
+    return {};
+  },
+});

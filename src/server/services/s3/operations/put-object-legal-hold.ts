@@ -1,0 +1,56 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { lockFacts, missingLockConfiguration } from '../model/lock.ts';
+import { changeObject } from '../model/versions/version-change.ts';
+import { versionIdOf } from '../model/versions/version-rows.ts';
+import { operation } from '../operation.ts';
+import { requestedVersion } from './shared/object-read.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly version: string | undefined;
+  readonly hold: boolean;
+}
+
+/** S3 API reference, "PutObjectLegalHold". */
+export const putObjectLegalHold = operation<Input>('PutObjectLegalHold', {
+  method: 'PUT',
+  on: 'object',
+  marker: ['legal-hold'],
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  query: ['versionId'],
+  decode(request) {
+    const { head, body } = request;
+    const status = parseXml(body, 'LegalHold').only('Status').one('Status')?.token;
+    if (status !== 'ON' && status !== 'OFF') throw malformedXml();
+    return { head, body, version: requestedVersion(request), hold: status === 'ON' };
+  },
+  lock: ({ hold }) => ({ hold }),
+  async run({ head, body, version, hold }, { key, bucket: found }, call, s3) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(found, 'bucket');
+    if (bucket.value.lock === undefined) throw missingLockConfiguration();
+    const name = { key, version };
+    await changeObject(
+      bucket,
+      name,
+      async ({ value }) => {
+        const lock = { ...value.lock, hold };
+        call.record.additionalEventData = {
+          versionId: versionIdOf(value),
+          generation: value.generation,
+          objectLock: lockFacts(lock),
+        };
+        return { ...value, lock };
+      },
+      call,
+      s3,
+    );
+    return {};
+  },
+});

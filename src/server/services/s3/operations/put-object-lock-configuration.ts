@@ -1,0 +1,46 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { invalidBucketState } from '../errors.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { parseBucketLock } from '../model/lock.ts';
+import type { BucketLock } from '../model/rows.ts';
+import { operation } from '../operation.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly lock: BucketLock;
+}
+
+/**
+ * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The exclusive lock
+ * waits for writes that use the previous default retention.
+ */
+export const putObjectLockConfiguration = operation<Input>('PutObjectLockConfiguration', {
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['object-lock'],
+  action: 's3:PutBucketObjectLockConfiguration',
+  readOnly: false,
+  body: 'document',
+  // AWS used to issue tokens for enabling Object Lock on existing buckets. The token is ignored.
+  headers: { ...checksumHeaders, 'x-amz-bucket-object-lock-token': 'any' },
+  decode: ({ head, body }) => ({
+    head,
+    body,
+    lock: parseBucketLock(parseXml(body, 'ObjectLockConfiguration')),
+  }),
+  audit: ({ lock }) => ({ objectLock: { ...lock.default } }),
+  async run({ head, body, lock }, target, call) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(target.bucket, 'bucket');
+    if (bucket.value.versioning !== 'Enabled')
+      throw invalidBucketState(
+        "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
+      );
+    await changeBucket(target, { lock }, call);
+    return {};
+  },
+});

@@ -1,0 +1,75 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import {
+  BYPASS_ACTION,
+  bypassHeaders,
+  checkFuture,
+  checkRetention,
+  lockFacts,
+  missingLockConfiguration,
+  parseDate,
+  parseMode,
+  wantsBypass,
+} from '../model/lock.ts';
+import type { Retention } from '../model/rows.ts';
+import { changeObject } from '../model/versions/version-change.ts';
+import { versionIdOf } from '../model/versions/version-rows.ts';
+import { operation } from '../operation.ts';
+import { requestedVersion } from './shared/object-read.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly version: string | undefined;
+  /** Undefined removes the retention. */
+  readonly retention: Retention | undefined;
+}
+
+/** S3 API reference, "PutObjectRetention". */
+export const putObjectRetention = operation<Input>('PutObjectRetention', {
+  method: 'PUT',
+  on: 'object',
+  marker: ['retention'],
+  readOnly: false,
+  body: 'document',
+  headers: { ...checksumHeaders, ...bypassHeaders },
+  query: ['versionId'],
+  decode: (request) => ({
+    head: request.head,
+    body: request.body,
+    version: requestedVersion(request),
+    retention: parseRetention(request.body),
+  }),
+  lock: ({ retention }) => ({ ...(retention && { retention }) }),
+  async run({ head, body, version, retention }, { key, bucket: found, may }, call, s3) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(found, 'bucket');
+    if (bucket.value.lock === undefined) throw missingLockConfiguration();
+    if (retention !== undefined) checkFuture(retention, call.time);
+    const bypass = async (): Promise<boolean> => wantsBypass(head) && (await may(BYPASS_ACTION));
+    const change = async ({ value }: Parameters<Parameters<typeof changeObject>[2]>[0]) => {
+      await checkRetention(value, retention, bypass, s3);
+      const { retention: _, ...hold } = value.lock ?? {};
+      const lock = { ...hold, ...(retention && { retention }) };
+      call.record.additionalEventData = {
+        versionId: versionIdOf(value),
+        generation: value.generation,
+        objectLock: lockFacts(lock),
+      };
+      return { ...value, lock };
+    };
+    await changeObject(bucket, { key, version }, change, call, s3);
+    return {};
+  },
+});
+
+function parseRetention(body: Buffer): Retention | undefined {
+  const document = parseXml(body, 'Retention').only('Mode', 'RetainUntilDate');
+  const [mode, until] = [document.one('Mode')?.token, document.one('RetainUntilDate')?.token];
+  if (mode === undefined && until === undefined) return undefined;
+  const known = parseMode(mode);
+  if (known === undefined || until === undefined) throw malformedXml();
+  return { mode: known, until: parseDate(until, 'RetainUntilDate') };
+}

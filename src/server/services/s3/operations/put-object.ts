@@ -1,0 +1,105 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
+import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../model/checks.ts';
+import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
+import {
+  chooseEncryption,
+  contextReply,
+  encryptionHeaders,
+  encryptionReply,
+  type RequestedEncryption,
+  requestedEncryption,
+} from '../model/encryption.ts';
+import { expirationReply } from '../model/lifecycle/expiry.ts';
+import { checkLockable, lockActions, lockHeaders, requestedLock, requireDigest } from '../model/lock.ts';
+import type { ObjectLock } from '../model/rows.ts';
+import { etagOf, writeObject } from '../model/storage/write.ts';
+import { TAGGING, tagActions } from '../model/tags.ts';
+import { existsBefore, putRow } from '../model/versions/put-row.ts';
+import { operation } from '../operation.ts';
+import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.ts';
+import { putVersionReply } from './shared/object-read.ts';
+
+interface Input {
+  readonly payload: Payload;
+  readonly checks: BodyChecks;
+  readonly asked: RequestedEncryption;
+  readonly kept: KeptHeaders;
+  readonly conditions: WriteConditions;
+  readonly lock: ObjectLock | undefined;
+  /** Forms need no digest under Object Lock, because S3 documents no such requirement. */
+  readonly isForm: boolean;
+}
+
+/** S3 API reference, "PutObject". */
+export const putObject = operation<Input>('PutObject', {
+  method: 'PUT',
+  on: 'object',
+  readOnly: false,
+  body: 'object',
+  headers: {
+    ...encryptionHeaders,
+    ...checksumHeaders,
+    ...lockHeaders,
+    [TAGGING]: 'any',
+    'x-amz-meta-': 'any',
+    'x-amz-acl': ['private', 'bucket-owner-full-control'],
+    'x-amz-storage-class': storageClasses,
+    'x-amz-decoded-content-length': 'any',
+    'x-amz-trailer': 'any',
+    'if-match': 'any',
+    'if-none-match': 'any',
+  },
+  decode({ head, payload, form }) {
+    const body = assertDefined(payload, 'payload');
+    return {
+      payload: body,
+      checks: bodyChecks(head, body.trailer),
+      asked: requestedEncryption(head),
+      kept: keptHeaders(head),
+      conditions: writeConditions(head),
+      lock: requestedLock(head),
+      isForm: form !== undefined,
+    };
+  },
+  audit: ({ asked: { encryption } }) => ({
+    ...(encryption && { 'x-amz-server-side-encryption': encryption.algorithm }),
+  }),
+  lock: ({ lock }) => lock,
+  alsoNeeds: ({ lock, kept: { tags }, conditions }) => [
+    ...lockActions(lock),
+    ...tagActions(tags),
+    ...conditionActions(conditions),
+  ],
+  tags: ({ kept }) => kept.tags,
+  async run({ payload, checks, asked, kept, conditions, lock, isForm }, target, call, s3) {
+    const { key } = target;
+    const bucket = assertDefined(target.bucket, 'bucket');
+    checkLockable(bucket.value.lock, lock, call.time);
+    if (!isForm) requireDigest('Object', bucket.value.lock, lock, checks);
+    const encryption = chooseEncryption(asked, bucket.value.encryption);
+    const existed = await existsBefore(conditions, target, s3);
+    const written = await writeObject(
+      { payload, checks, encryption, context: asked.context },
+      key,
+      bucket,
+      call,
+      s3,
+    );
+    const { checksum } = written.manifest;
+    const etag = etagOf(encryption.algorithm, written.manifest);
+    const head = { etag, ...kept, ...(asked.context && { context: asked.context }) };
+    const row = await putRow({ written, head, conditions, existed, lock }, target, call, s3);
+    return {
+      headers: [
+        'ETag',
+        `"${etag}"`,
+        ...putVersionReply(row),
+        ...encryptionReply(row),
+        ...contextReply(asked),
+        ...(await expirationReply(bucket, key, row, kept.tags)),
+        ...(checksum ? checksumReply(checksum) : []),
+      ],
+    };
+  },
+});

@@ -1,0 +1,69 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
+import { invalidRequest } from '../errors.ts';
+import { type BodyChecks, bodyChecks, checksumHeader, checksumHeaders } from '../model/checks.ts';
+import { customerKeyHeaders } from '../model/customer-key.ts';
+import { encryptionReply } from '../model/encryption.ts';
+import { requireDigest } from '../model/lock.ts';
+import { putPart } from '../model/multipart/put-part.ts';
+import type { StoredUpload } from '../model/multipart/upload-rows.ts';
+import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
+import { operation } from '../operation.ts';
+
+interface Input {
+  readonly upload: string;
+  readonly number: number;
+  readonly payload: Payload;
+  readonly checks: BodyChecks;
+}
+
+/** S3 API reference, "UploadPart". */
+export const uploadPart = operation<Input>('UploadPart', {
+  method: 'PUT',
+  on: 'object',
+  marker: ['uploadId'],
+  action: 's3:PutObject',
+  readOnly: false,
+  body: 'object',
+  headers: {
+    ...checksumHeaders,
+    ...customerKeyHeaders,
+    'x-amz-decoded-content-length': 'any',
+    'x-amz-trailer': 'any',
+  },
+  query: ['partNumber'],
+  decode({ head, query, payload }) {
+    const body = assertDefined(payload, 'payload');
+    return {
+      upload: query.get('uploadId') ?? '',
+      number: parsePartNumber(query.get('partNumber')),
+      payload: body,
+      checks: bodyChecks(head, body.trailer),
+    };
+  },
+  audit: ({ upload, number }) => ({ uploadId: upload, partNumber: number }),
+  async run({ upload: id, ...part }, target, call, s3) {
+    const upload = await requireUpload(target, id, s3.rows);
+    checkAlgorithm(upload, part.checks);
+    const bucket = assertDefined(target.bucket, 'bucket');
+    requireDigest('Part', bucket.value.lock, undefined, part.checks);
+    const objectKey = await openUpload(bucket, target.key, upload, call, s3);
+    try {
+      const { etag, checksum } = await putPart({ ...part, upload }, objectKey, target, call, s3);
+      const sum = checksum ? checksumHeader(checksum) : [];
+      return { headers: ['ETag', `"${etag}"`, ...encryptionReply(upload.value), ...sum] };
+    } finally {
+      objectKey.erase();
+    }
+  },
+});
+
+/** A part must use the upload's checksum algorithm. It may omit its checksum only if the type is FULL_OBJECT. */
+function checkAlgorithm({ value }: StoredUpload, { checksum: given }: BodyChecks): void {
+  if (value.checksum === undefined) return;
+  const { algorithm, type } = value.checksum;
+  if (given === undefined ? type === 'FULL_OBJECT' : given.algorithm === algorithm) return;
+  throw invalidRequest(
+    `Checksum Type mismatch occurred, expected checksum Type: ${algorithm}, actual checksum Type: ${given?.algorithm ?? 'null'}`,
+  );
+}

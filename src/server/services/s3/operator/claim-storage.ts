@@ -1,0 +1,35 @@
+import { structure } from '../../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import type { BucketUpkeep } from '../model/storage/bucket-upkeep.ts';
+
+/** Lets this server delete unused content again, after a copy of it has used the same prefix. */
+export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
+  operatorOperation({
+    name: 'ClaimStorage',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      describe: () => ({
+        effects: [
+          'Make this server the owner of the bucket that holds its objects, so that it deletes unused content again.',
+          'Any other copy of this server may then lose objects.',
+        ],
+        accounts: 'all',
+        boundTo: [],
+      }),
+    },
+    audit: [],
+    async run(_, call) {
+      if (upkeep === undefined)
+        throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
+      // The approval is spent first, because the change of the marker cannot be undone.
+      await call.commit({});
+      await upkeep.takeOver().catch((error: unknown) => {
+        throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;
+      });
+      return {};
+    },
+  });

@@ -1,0 +1,77 @@
+/**
+ * Unsigned requests. They are accepted only if the bucket policy might allow them; others are refused before anything
+ * is written to disk. Accepted requests are authorised like any other and journalled for the bucket's owner, so they
+ * are rate-limited.
+ */
+import type { Clock } from '../../../../base/clock.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import { LruCache, MIB, smallValue } from '../../../../base/lru-cache.ts';
+import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { anonymous } from '../../../platform/auth/anonymous.ts';
+import type { Authenticated } from '../../../platform/auth/authenticator.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { accessDenied, invalidRequest, noSuchBucket } from '../errors.ts';
+import { isBlocked, policyReach } from '../model/buckets/public-access.ts';
+import { getBucket } from '../model/rows.ts';
+import type { S3Operation } from '../operation.ts';
+import { overrideParameters } from '../operations/shared/headers.ts';
+import type { RequestTarget } from '../operations/shared/request.ts';
+
+export interface AnonymousParts {
+  readonly rows: Rows;
+  readonly clock: Clock;
+  /** The rate limit for all buckets of an account together. 0 refuses all unsigned requests. */
+  readonly requestsPerSecond: () => number;
+}
+
+/** Bursts are allowed because a web page may load many objects at once. */
+const BURST_SECONDS = 10;
+
+/** Takes the place of authentication for unsigned requests. */
+export class AnonymousAccess {
+  readonly #parts: AnonymousParts;
+  /** Keyed by account and limit. */
+  readonly #allowances = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });
+
+  constructor(parts: AnonymousParts) {
+    this.#parts = parts;
+  }
+
+  /** Admits the request with the anonymous caller, or rejects with ServiceError. It still has to be authorised. */
+  async accept(
+    { createsBucket, body, action, versionAction = action }: S3Operation,
+    { bucket: name, query }: RequestTarget,
+  ): Promise<Authenticated> {
+    if (name === '' || createsBucket || this.#parts.requestsPerSecond() === 0)
+      throw accessDenied('Access Denied');
+    // Overridden response headers could make a browser run an object as a page of the server's origin.
+    if (overrideParameters.some((parameter) => query.has(parameter)))
+      throw invalidRequest('Request specific response headers cannot be used for anonymous GET requests.');
+    const { rows } = this.#parts;
+    const bucket = await getBucket(rows, name);
+    if (bucket === undefined) throw noSuchBucket(name);
+    const { value } = bucket;
+    const { isOpen, isOpenFor, isPublic } = policyReach(value);
+    if (!isOpen || (isPublic && (await isBlocked('RestrictPublicBuckets', value, rows))))
+      // SDKs find the Region of a bucket by an unsigned HeadBucket.
+      throw new RestXmlError(403, 'AccessDenied', 'Access Denied', {
+        headers: ['x-amz-bucket-region', value.region],
+      });
+    // Documents are parsed before authorisation, which is expensive for large ones.
+    if (body === 'document' && !isOpenFor(action) && !isOpenFor(versionAction))
+      throw accessDenied('Access Denied');
+    if (!this.#take(value.account))
+      throw new ServiceError('ThrottlingException', 'Please reduce your request rate.');
+    return { caller: anonymous, region: value.region, account: value.account };
+  }
+
+  #take(account: AccountId): boolean {
+    const perSecond = this.#parts.requestsPerSecond();
+    const now = this.#parts.clock.now();
+    const key = `${account} ${perSecond}`;
+    const rate = { burst: BURST_SECONDS * perSecond, perSecond };
+    return this.#allowances.getOrCreate(key, () => new TokenBucket(rate)).take(now);
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so these faults
+ * get other status codes. The cause is logged.
+ */
+
+import type { ServiceError } from '../../../../base/errors.ts';
+import { isDiskFull } from '../../../../base/outage.ts';
+import { QuotaError } from '../../../platform/api/limits.ts';
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
+import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
+
+/** Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's limit to 403. */
+export function clientErrorOf(error: ServiceError): ServiceError {
+  const { cause } = error;
+  if (cause instanceof AlteredObject)
+    return new RestXmlError(
+      422,
+      'ObjectAltered',
+      'The stored object was altered or damaged outside of S3, so it cannot be returned. ' +
+        'Put the object again, or have the operator restore it.',
+    );
+  if (cause instanceof MissingObject)
+    return new RestXmlError(
+      422,
+      'ObjectContentMissing',
+      'The object is listed, but its content is not in the server’s storage. Put the object again, or have the operator restore it.',
+    );
+  if (cause instanceof BucketError)
+    return new RestXmlError(
+      503,
+      'ServiceUnavailable',
+      'The storage of the server is not available now. Retry the request.',
+    );
+  if (isDiskFull(error))
+    return new RestXmlError(
+      507,
+      'InsufficientStorage',
+      'The disk of the server is full. Delete objects or ask the operator to free disk space, then retry.',
+    );
+  if (cause instanceof QuotaError) return new RestXmlError(403, error.code, error.message);
+  return error;
+}

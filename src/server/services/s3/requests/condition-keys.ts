@@ -1,0 +1,121 @@
+/** The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3"). */
+
+import type { ConditionValues } from '../../../../base/aws/call.ts';
+import { DAY_MS } from '../../../../base/clock.ts';
+import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
+import type { ObjectLock } from '../model/rows.ts';
+import type { ObjectFacts } from '../model/s3.ts';
+import type { Tags } from '../model/tags.ts';
+import { COPY_SOURCE, copySource } from '../operations/shared/copy-source.ts';
+import type { S3Request } from '../operations/shared/request.ts';
+
+export type ConditionsOf = (key: string) => ConditionValues | Promise<ConditionValues>;
+
+const HEADER = /^s3:(x-amz-.+|if-match|if-none-match)$/;
+const ENCRYPTION = 'x-amz-server-side-encryption';
+const CUSTOMER = `${ENCRYPTION}-customer-`;
+/** Headers with secrets are hidden, because the author of a policy could guess them one character at a time. */
+const SECRET_HEADER = /-encryption-customer-key|^x-amz-security-token$/;
+/** The values of these headers are accepted in any case, so policies see them in upper case. */
+const ANY_CASE_HEADER = /^x-amz-(?:storage-class|(?:metadata|tagging|object-annotation)-directive)$/;
+const parameters: ReadonlyMap<string, string> = new Map([
+  ['s3:prefix', 'prefix'],
+  ['s3:delimiter', 'delimiter'],
+  ['s3:max-keys', 'max-keys'],
+]);
+const CREATES = 's3:objectcreationoperation';
+const REQUEST_TAG = 's3:requestobjecttag/';
+const REQUEST_TAG_KEYS = 's3:requestobjecttagkeys';
+const EXISTING_TAG = 's3:existingobjecttag/';
+/** The actions that support `s3:ExistingObjectTag`. */
+const SEES_TAGS =
+  /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption)/;
+
+interface Requested {
+  readonly tags: Tags | undefined;
+  readonly bucketTags: Tags | undefined;
+  readonly removedBucketTags: readonly string[] | undefined;
+  readonly location: string | undefined;
+  readonly encryption: Readonly<Record<string, string>> | undefined;
+}
+
+/**
+ * Returns a lookup function for the request's condition keys, in lower case. `uploadHeader` returns an encryption header
+ * of the request's multipart upload, since parts do not repeat them. `requested` returns values from the decoded input.
+ * The keys that describe the signature are in server/platform/auth/request-context.ts.
+ */
+export const conditionsOf =
+  (
+    { head, query }: Pick<S3Request, 'head' | 'query'>,
+    uploadHeader: (header: string) => Promise<string | undefined>,
+    requested: () => Requested,
+  ): ConditionsOf =>
+  (key) => {
+    const parameter = parameters.get(key);
+    if (parameter !== undefined) return listOf(query.get(parameter));
+    const [, header] = HEADER.exec(key) ?? [];
+    if (header !== undefined && SECRET_HEADER.test(header)) return undefined;
+    if (header === COPY_SOURCE && head.get(header) !== undefined) {
+      // Normalise the source, so that a different spelling cannot evade a policy.
+      const source = copySource(head);
+      return [`${source.bucket}/${source.key}`];
+    }
+    if (header?.startsWith(ENCRYPTION) && !header.startsWith(CUSTOMER) && query.has('uploadId'))
+      return uploadHeader(header).then(listOf);
+    if (header?.startsWith(ENCRYPTION)) return listOf(requested().encryption?.[header] ?? head.get(header));
+    if (header !== undefined && ANY_CASE_HEADER.test(header)) return listOf(head.get(header)?.toUpperCase());
+    if (header !== undefined) return listOf(head.get(header));
+    if (key.startsWith(REQUEST_TAG)) return tagValues(requested().tags, key.slice(REQUEST_TAG.length));
+    switch (key) {
+      case CREATES:
+        return [String(!query.has('uploads') && !query.has('partNumber'))];
+      case REQUEST_TAG_KEYS:
+        return tagKeys(requested().tags);
+      case 's3:locationconstraint':
+        return listOf(requested().location);
+      default: {
+        const { bucketTags: added, removedBucketTags: removed } = requested();
+        // Policies see the tags of a bucket only after PutBucketAbac, which is not supported.
+        return tagCondition(key, { resource: undefined, added, removed });
+      }
+    }
+  };
+
+/** Adds the condition keys of the requested lock. `time` is the request time in milliseconds since the epoch. */
+export const withLock =
+  (conditions: ConditionsOf, { retention, hold }: ObjectLock = {}, time: number): ConditionsOf =>
+  (key) => {
+    switch (key) {
+      case 's3:object-lock-mode':
+        return listOf(retention?.mode);
+      case 's3:object-lock-retain-until-date':
+        return listOf(retention && new Date(retention.until).toISOString());
+      case 's3:object-lock-remaining-retention-days':
+        return listOf(retention && String(Math.ceil((retention.until - time) / DAY_MS)));
+      case 's3:object-lock-legal-hold':
+        return listOf(hold === undefined ? undefined : hold ? 'ON' : 'OFF');
+      default:
+        return conditions(key);
+    }
+  };
+
+/** Adds the facts and the tags of the object that is acted on. Tags are read only if a policy asks for them. */
+export const withObject =
+  (
+    conditions: ConditionsOf,
+    action: string,
+    { version, ifMatch, newTags }: ObjectFacts,
+    existing: () => Promise<Tags | undefined>,
+  ): ConditionsOf =>
+  (key) => {
+    if (key === 's3:versionid') return listOf(version);
+    if (key === 's3:if-match' && ifMatch !== undefined) return [ifMatch];
+    if (newTags && key === REQUEST_TAG_KEYS) return tagKeys(newTags);
+    if (newTags && key.startsWith(REQUEST_TAG)) return tagValues(newTags, key.slice(REQUEST_TAG.length));
+    if (key === CREATES && action !== 's3:PutObject') return undefined;
+    return key.startsWith(EXISTING_TAG) && SEES_TAGS.test(action)
+      ? existing().then((tags) => tagValues(tags, key.slice(EXISTING_TAG.length)))
+      : conditions(key);
+  };
+
+const listOf = (value: string | undefined): ConditionValues => (value === undefined ? undefined : [value]);

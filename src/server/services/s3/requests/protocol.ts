@@ -1,0 +1,295 @@
+/**
+ * S3's REST-XML protocol. Method, path, query and, for virtual-hosted buckets, the host name select the operation (S3
+ * API reference).
+ */
+import { hash } from 'node:crypto';
+import type { Service, Signature } from '../../../../base/aws/call.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import { ServiceError } from '../../../../base/errors.ts';
+import { assertDefined, parseAccountId, type Region } from '../../../../base/ids.ts';
+import type { HttpHead } from '../../../../base/net/http-head.ts';
+import type { BufferedRoute, Protocol, Reply, Route, StreamedRoute } from '../../../platform/api/protocol.ts';
+import { errorReply, requestIdHeaders } from '../../../platform/api/rest-xml/error-reply.ts';
+import { declaredHash, openPayload, type Payload } from '../../../platform/api/rest-xml/payload.ts';
+import { DECLARATION, MAX_SHORT_XML, writeXml, XML_TYPE } from '../../../platform/api/rest-xml/xml.ts';
+import { type BoundOperation, bindOperations, type Fields } from '../../../platform/api/services.ts';
+import type {
+  Authenticated,
+  Authenticator,
+  FormAuthenticator,
+  SignedV2,
+} from '../../../platform/auth/authenticator.ts';
+import { isPresigned } from '../../../platform/auth/sigv4/presigned.ts';
+import { UnservedRegion } from '../../../platform/auth/sigv4/verifier.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { S3Input } from '../behaviour.ts';
+import {
+  invalidArgument,
+  invalidBucketOwner,
+  invalidRequest,
+  notImplemented,
+  wrongRegion,
+} from '../errors.ts';
+import { customerKeysOf } from '../model/customer-key.ts';
+import { EarlyReply } from '../model/early-reply.ts';
+import { isAccessPoint } from '../model/names.ts';
+import { getBucket } from '../model/rows.ts';
+import type { S3Answer, S3Operation } from '../operation.ts';
+import { operationTable } from '../operation-table.ts';
+import { accountRequest, isAccountRequest } from '../operations/shared/account-operation.ts';
+import { COPY_SOURCE } from '../operations/shared/copy-source.ts';
+import {
+  createRequest,
+  isS3Path,
+  parseRequestTarget,
+  type RequestTarget,
+  type S3Request,
+} from '../operations/shared/request.ts';
+import { AnonymousAccess } from './anonymous-access.ts';
+import { BucketCors } from './bucket-cors.ts';
+import { clientErrorOf } from './client-errors.ts';
+import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
+import { PostedForm } from './posted-form.ts';
+import { isPresignedV2, parsePresignedV2, withoutSignatureV2 } from './signature-v2.ts';
+
+const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
+const openingOf = (headers: readonly string[] | undefined) =>
+  headers && { status: 200, headers, contentType: XML_TYPE, requestIdHeaders, body: DECLARATION };
+/** S3's size limit for a single PutObject. */
+const OBJECT_MAX = 5 * 1024 ** 3;
+const SCOPE = /\/s3\/aws4_request\b/;
+/** Signature Version 2, in a header. */
+const isVersion2 = (credential: string): boolean => credential.startsWith('AWS ');
+
+export interface S3ProtocolOptions {
+  /** The Region to suggest to clients that ask for one that is not served. */
+  readonly home: Region;
+  /** Subdomains of this domain are treated as bucket names. */
+  readonly domain: string | null;
+  /** Whether clients may send customer-provided keys (SSE-C). */
+  readonly takesCustomerKeys: boolean;
+  /** Used to read bucket policies and CORS configurations. */
+  readonly rows: Rows;
+  readonly clock: Clock;
+  /** The unsigned requests per second allowed for an account's buckets. 0 refuses all. */
+  readonly anonymousRequests: () => number;
+  /** Whether URLs and forms may have Signature Version 2. */
+  readonly takesSignatureV2: boolean;
+}
+
+/** Routes and decodes S3 requests for the request pipeline, and encodes their responses. */
+export class S3Protocol implements Protocol {
+  readonly authenticator: Authenticator;
+  readonly crossOrigin: BucketCors;
+  readonly #bound: ReadonlyMap<string, BoundOperation>;
+  readonly #home: Region;
+  readonly #domain: string | null;
+  readonly #takesCustomerKeys: boolean;
+  readonly #signatures: FormAuthenticator;
+  readonly #takesSignatureV2: boolean;
+  readonly #rows: Rows;
+  readonly #clock: Clock;
+  readonly #anonymous: AnonymousAccess;
+  /** The signature seeds of requests with signed chunks, saved during authentication. */
+  readonly #seeds = new WeakMap<HttpHead, NonNullable<Authenticated['chunkSeed']>>();
+
+  /** `signatures` MUST verify S3 paths as they were sent, without normalising them. */
+  constructor(
+    signatures: Authenticator & FormAuthenticator,
+    service: Service,
+    { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
+  ) {
+    this.#signatures = signatures;
+    this.#takesSignatureV2 = takesSignatureV2;
+    this.#rows = rows;
+    this.#clock = clock;
+    this.#anonymous = new AnonymousAccess({ rows, clock, requestsPerSecond: anonymousRequests });
+    this.#takesCustomerKeys = takesCustomerKeys;
+    this.crossOrigin = new BucketCors(rows, domain);
+    this.#home = home;
+    this.#domain = domain;
+    this.#bound = new Map(bindOperations(service).map((bound) => [bound.operation.name, bound]));
+    this.authenticator = {
+      authenticate: (head, service, hash) => this.#authenticate(signatures, head, service, hash),
+    };
+  }
+
+  route(head: HttpHead): Route | ServiceError | undefined {
+    if (!this.#isForS3(head)) return undefined;
+    try {
+      if (isVersion2(credentialText(head))) throw oldSignature();
+      const named = accountRequest(head) ?? parseRequestTarget(head, this.#domain);
+      if (isAccessPoint(named.bucket)) throw notImplemented('access points');
+      const copies = (head.get(COPY_SOURCE) ?? named.query.get(COPY_SOURCE)) !== undefined;
+      const isV4 = credentialText(head) !== '' || isPresigned(head);
+      const isV2 = isPresignedV2(named);
+      if (isV2 && isV4) throw invalidArgument('Only one auth mechanism allowed', 'Authorization');
+      const found = findOperation(
+        operationTable,
+        head.method,
+        isV2 ? withoutSignatureV2(named) : named,
+        copies,
+      );
+      if (found.body === 'form') return this.#posted(found, named);
+      const declared = declaredHash(head);
+      if (found.body !== 'object' && declared.startsWith('STREAMING-'))
+        throw invalidRequest('This operation takes no body in aws-chunked.');
+      const route =
+        found.body === 'object' ? this.#streamed(found, named) : this.#buffered(found, named, declared);
+      if (isV4) return route;
+      const authenticate = () => {
+        if (!isV2) return this.#anonymous.accept(found, named);
+        const signed = parsePresignedV2(found, head, named, this.#clock.now());
+        return this.#authenticateV2(head, signed, named, {
+          type: 'REST-QUERY-STRING',
+          payloadHash: declared,
+        });
+      };
+      return { ...route, authenticator: { authenticate } };
+    } catch (error) {
+      if (error instanceof ServiceError) return error;
+      throw error;
+    }
+  }
+
+  errorReply(error: ServiceError): Reply {
+    const clientError =
+      error instanceof UnservedRegion ? wrongRegion(error.requestedRegion, this.#home) : clientErrorOf(error);
+    return errorReply(clientError, isAccountRequest);
+  }
+
+  /** Whether a request is for S3: it is signed for S3, or it has no signature and names a bucket. */
+  #isForS3(head: HttpHead): boolean {
+    if (!isS3Path(head.path)) return false;
+    const credential = credentialText(head);
+    if (credential === '') return parseRequestTarget(head, this.#domain).bucket !== '';
+    return SCOPE.test(credential) || isVersion2(credential);
+  }
+
+  #streamed(row: S3Operation, named: RequestTarget): StreamedRoute {
+    return {
+      streamed: true,
+      bound: this.#boundOf(row),
+      bodyLimit: OBJECT_MAX,
+      body: (head, source) => openPayload(head, source, OBJECT_MAX, () => this.#seeds.get(head)),
+      decode: (head, body) => this.#decode(row, createRequest(head, named, { payload: body as Payload })),
+      encode,
+    };
+  }
+
+  /** Routes a form upload. It is authenticated by its fields, which precede the file. */
+  #posted(row: S3Operation, named: RequestTarget): StreamedRoute {
+    let form: PostedForm | undefined;
+    return {
+      ...this.#streamed(row, named),
+      body: (head, source) => {
+        form = new PostedForm(head, source);
+        return form;
+      },
+      authenticator: {
+        authenticate: async (head, service) => {
+          const posted = assertDefined(form, 'form');
+          const signed = await posted.readFields();
+          if (signed === undefined) return this.#anonymous.accept(row, named);
+          const sender =
+            'accessKeyId' in signed
+              ? await this.#authenticateV2(head, signed, named, {
+                  type: 'POST',
+                  payloadHash: 'UNSIGNED-PAYLOAD',
+                })
+              : await this.#signatures.authenticateForm(head, signed, service);
+          posted.checkPolicy(named.bucket, this.#clock.now());
+          return sender;
+        },
+      },
+      decode: (head, body) => {
+        checkSupported({ ...row, headers: {} }, { head });
+        return this.#decode(row, (body as PostedForm).request(head, named));
+      },
+    };
+  }
+
+  #buffered(row: S3Operation, named: RequestTarget, declared: string): BufferedRoute {
+    const early = row.isLong && new EarlyReply();
+    return {
+      streamed: false,
+      bound: this.#boundOf(row),
+      // S3 ignores the body of a GET.
+      bodyLimit: row.bodyLimit ?? (row.body === 'document' || row.method === 'GET' ? MAX_SHORT_XML : 0),
+      payloadHash: () => declared,
+      ...(early && { opening: () => openingOf(early.send()) }),
+      decode: (head, body) => {
+        if (declared !== 'UNSIGNED-PAYLOAD' && declared !== hash('sha256', body, 'hex'))
+          throw payloadHashMismatch();
+        return this.#decode(row, createRequest(head, named, { body }), early);
+      },
+      encode,
+    };
+  }
+
+  #decode(row: S3Operation, request: S3Request, early?: EarlyReply): Fields | Promise<Fields> {
+    const { head, bucket, key } = request;
+    checkSupported(row, request);
+    const owner = head.get('x-amz-expected-bucket-owner');
+    if (owner !== undefined && parseAccountId(owner) === undefined) throw invalidBucketOwner(owner);
+    const customerKeys = customerKeysOf(head, !row.readOnly, this.#takesCustomerKeys);
+    const fieldsOf = (input: unknown) =>
+      ({ bucket, key, owner, request, customerKeys, early, input }) satisfies S3Input;
+    const input = row.decode(request);
+    return input instanceof Promise ? input.then(fieldsOf) : fieldsOf(input);
+  }
+
+  #boundOf({ name }: S3Operation): BoundOperation {
+    const bound = this.#bound.get(name);
+    if (bound === undefined) throw new TypeError(`${name} is not in the service`);
+    return bound;
+  }
+
+  /** Version 2 names no Region, so the call is made in that of its bucket. */
+  async #authenticateV2(
+    head: HttpHead,
+    signed: SignedV2,
+    { bucket }: RequestTarget,
+    facts: Pick<Signature, 'type' | 'payloadHash'>,
+  ): Promise<Authenticated> {
+    if (!this.#takesSignatureV2) throw oldSignature();
+    const region = (await getBucket(this.#rows, bucket))?.value.region ?? this.#home;
+    const caller = await this.#signatures.authenticateV2(head, signed, region);
+    return { caller, region, signature: { ...facts, isVersion2: true, time: 0 } };
+  }
+
+  #authenticate(
+    signatures: Authenticator,
+    head: HttpHead,
+    ...rest: [service: string, payloadHash: string]
+  ): Authenticated | Promise<Authenticated> {
+    const keep = (found: Authenticated): Authenticated => {
+      if (found.chunkSeed !== undefined) this.#seeds.set(head, found.chunkSeed);
+      return found;
+    };
+    const found = signatures.authenticate(head, ...rest);
+    return found instanceof Promise ? found.then(keep) : keep(found);
+  }
+}
+
+/** Returns the text with the request's credential: the Authorization header, the query, or the empty string. */
+function credentialText(head: HttpHead): string {
+  const header = head.get('authorization');
+  if (header !== undefined) return header;
+  return head.query.includes('X-Amz-Credential=') ? head.query.replaceAll(/%2[fF]/g, '/') : '';
+}
+
+function encode(output: unknown): Reply {
+  const { status = 200, headers = [], xml, json, stream } = output as S3Answer;
+  const reply = { status, headers, requestIdHeaders };
+  if (stream !== undefined) return { ...reply, body: '', stream };
+  if (json !== undefined) return { ...reply, contentType: 'application/json', body: json };
+  if (xml === undefined) return { ...reply, body: '' };
+  return { ...reply, contentType: XML_TYPE, body: writeXml(xml[0], xml[1], NAMESPACE) };
+}
+
+const payloadHashMismatch = (): ServiceError =>
+  new ServiceError(
+    'XAmzContentSHA256Mismatch',
+    "The provided 'x-amz-content-sha256' header does not match what was computed.",
+  );

@@ -1,0 +1,61 @@
+/** Buckets as a resource type. */
+
+import { HttpHead } from '../../../base/net/http-head.ts';
+import { tagEntries } from '../../platform/auth/tag-conditions.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { OperationRequest } from '../../platform/service/operation.ts';
+import type { ResourceName, ResourceType } from '../../platform/service/resource.ts';
+import type { S3Input } from './behaviour.ts';
+import { toOperationRow } from './behaviour.ts';
+import { bucketDisclosure } from './disclosure.ts';
+import { noSuchBucket } from './errors.ts';
+import { bucketArn, isBucketName } from './model/names.ts';
+import type { BucketRow } from './model/rows.ts';
+import { bucketsByAccount, bucketTable, getBucket } from './model/rows.ts';
+import type { TagChange } from './operations/change-bucket-tags.ts';
+import { changeBucketTags } from './operations/change-bucket-tags.ts';
+
+const changeTags = toOperationRow(changeBucketTags);
+const NO_REQUEST = { head: new HttpHead('PUT', '/', [], ''), query: new Map<string, string>() };
+
+const tagRequest = (bucket: string, input: TagChange): OperationRequest => [
+  changeTags,
+  { bucket, key: '', owner: undefined, request: NO_REQUEST, customerKeys: {}, input } satisfies S3Input,
+];
+
+async function find(rows: Rows, { account, region, name }: ResourceName) {
+  const bucket = isBucketName(name) ? await getBucket(rows, name) : undefined;
+  return bucket?.value.account === account && bucket.value.region === region ? bucket : undefined;
+}
+
+export const bucketResource: ResourceType<BucketRow> = {
+  type: 's3:bucket',
+  table: bucketTable,
+  arn: (_scope, name) => bucketArn(name),
+  nameOf: ({ id, value: { account, region } }) => ({ account, region, name: id }),
+  find,
+  async list(rows, { account, region }, after, limit) {
+    const prefix = `${account}/`;
+    const options = { limit, ...(after !== undefined && { after: prefix + after }) };
+    const names = (await rows.scan(bucketsByAccount, prefix, options)).map(({ id }) =>
+      id.slice(prefix.length),
+    );
+    return Promise.all(
+      names.map(async (name) => [name, (await find(rows, { account, region, name }))?.value] as const),
+    );
+  },
+  require(found, name) {
+    if (found === undefined) throw noSuchBucket(name);
+    return found;
+  },
+  tags: {
+    action: 's3:PutBucketTagging',
+    of: ({ tags = {} }) => tags,
+    tag: (name, tags) => tagRequest(name, { put: Object.fromEntries(tagEntries(tags)), remove: [] }),
+    untag: (name, remove) => tagRequest(name, { put: {}, remove }),
+  },
+  policy: { of: ({ policy }) => policy },
+  // Each object has its own key, so the custody report reads the objects (server/custody/collect/objects.ts).
+  encryptedUnder: 'none',
+  disclosure: bucketDisclosure,
+};

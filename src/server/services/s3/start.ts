@@ -1,0 +1,181 @@
+/** Connects S3 with engine, database, journal, KMS and the content of objects. */
+
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { freeSpace } from '../../../base/files/disk-space.ts';
+import { HOME_REGION } from '../../../base/ids.ts';
+import { LruCache, MIB } from '../../../base/lru-cache.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
+import { hasDeletion } from '../../platform/database/feed-listeners.ts';
+import type { ServiceContent } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { DiskReserve, forRowsOnly } from './content/disk-reserve.ts';
+import { AlteredObject } from './envelope/object-errors.ts';
+import { ObjectKeys } from './envelope/object-keys.ts';
+import { S3Roots } from './envelope/s3-root.ts';
+import { translateKmsErrors } from './kms-errors.ts';
+import { startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
+import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
+import { partTable } from './model/multipart/upload-rows.ts';
+import { parseUploadName } from './model/multipart/uploads.ts';
+import { bucketArn, objectArn } from './model/names.ts';
+import { bucketTable, contentFile, getBucket, type ObjectRow, objectTable } from './model/rows.ts';
+import type { S3 } from './model/s3.ts';
+import type { NamedContent } from './model/storage/content-rows.ts';
+import { StorageCheck } from './model/storage/storage-check.ts';
+import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
+import { readPartList } from './model/stored-object.ts';
+import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
+import { OBJECTS_PER_LOG_LINE, openContent } from './open-content.ts';
+
+/** The memory that the location of one part takes. */
+const PART_BYTES = 400;
+
+/** Opens object storage and starts its background tasks. */
+export async function startS3(platform: Platform) {
+  const { rows, engine, authorizer, guard, events: own, live, log, clock, closing, peers } = platform;
+  const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
+  const warn = (event: string) => (error: unknown) => log.warn(event, { error });
+  const folder = join(data, 'objects');
+  const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
+  const { mayRemove, isCompared, isSuspended } = platform.backup;
+  const { store, upkeep, startCleanup } = await openContent(platform, folder);
+  const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
+  const reclaimer = closing.adopt(
+    new StorageReclaimer({ rows, files: store, packs: store.packs, mayRemove, failed: unreclaimed }),
+    (open) => open.close(),
+  );
+
+  const roots = new S3Roots({
+    rows,
+    engine,
+    now: () => clock.now(),
+    commitRoot: (account, root, change) =>
+      own.commit(change, {
+        eventId: randomUUID(),
+        time: root.created,
+        account,
+        region: HOME_REGION,
+        name: 'CreateS3Root',
+        resources: [],
+        additionalEventData: { s3Root: root.id },
+      }),
+  });
+  const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
+  platform.feed.watch(bucketTable, (changes) => hasDeletion(changes) && keys.releaseAll());
+  const partsOf = async (content: NamedContent) => {
+    // Since the row was read, its bucket may have been deleted, and even created again with another key.
+    for (const bucket of [
+      await getBucket(rows, content.bucket),
+      ...reclaimer.deletedBuckets(content.bucket),
+    ]) {
+      if (bucket === undefined) continue;
+      try {
+        return (await readPartList(bucket, content.key, content, { content: store, keys })).parts;
+      } catch (error) {
+        if (!(error instanceof AlteredObject)) throw error;
+      }
+    }
+    throw new Error('no bucket key opens the part list');
+  };
+  startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
+  const mayDestroy = async (now: number) => (await guard.mayDestroy(now)) && isCompared();
+  platform.whileLeading(() =>
+    startUploadExpiry({
+      rows,
+      content: store,
+      reclaimer,
+      clock,
+      get days() {
+        return live.current.abandonedUploadDays;
+      },
+      mayDestroy,
+      isSuspended,
+      commit: (upload, { id, value: { account, region } }, change) => {
+        const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
+        return own.commit(change, {
+          ...own.begin(),
+          account,
+          region,
+          name: 'AbortMultipartUpload',
+          resources: [objectArn(id, key)],
+          additionalEventData: { uploadId, abandonedSince: new Date(upload.value.created).toISOString() },
+        });
+      },
+    }),
+  );
+  const scheme = tls === 'auto' || tlsCert !== null ? 'https' : 'http';
+  const directory = new Directory(rows);
+  const measure = peers?.databaseSpace ?? (() => freeSpace(folder));
+  const disk = new DiskReserve(measure, (shortfall) => reclaimer.freeDiskSpace(shortfall));
+  const s3: S3 = {
+    rows,
+    authorizer,
+    regions,
+    principals: {
+      toIds: (policy) => toPrincipalIds(directory, policy),
+      toArns: (policy) => toPrincipalArns(directory, policy),
+    },
+    keys,
+    content: store,
+    partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
+    reclaimer,
+    ledger: platform.ledger,
+    catchUp: peers?.catchUp,
+    disk: upkeep === undefined ? disk : forRowsOnly(disk),
+    clock,
+    trustedTime,
+    scheme,
+  };
+  platform.whileLeading(({ signal }) =>
+    startLifecycleRunner({
+      signal,
+      s3,
+      clock,
+      mayDestroy,
+      isSuspended,
+      commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
+        own.commit(change, {
+          ...own.begin(),
+          account,
+          region,
+          name,
+          resources: [bucketArn(id)],
+          additionalEventData: { bucketName: id, lifecycle: { rules }, objects },
+        }),
+    }),
+  );
+  const check = new StorageCheck(
+    s3,
+    () => clock.now(),
+    ({ damaged, problems }) => {
+      if (damaged > 0)
+        log.error('the check of all objects found damage', {
+          damaged,
+          problems: problems.slice(0, OBJECTS_PER_LOG_LINE),
+        });
+    },
+  );
+
+  const takesCustomerKeys = scheme === 'https' || customerKeys === 'http' || dev;
+  const anonymousRequests = () => live.current.anonymousRequests;
+  const home = regions[0] ?? HOME_REGION;
+  const takesSignatureV2 = live.current.s3OldSignatures === 'on';
+  const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
+  return { s3, place, check, partsOf, upkeep };
+}
+
+export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
+  async listedFiles(table, { id, value }, { partsOf }) {
+    const bucket = id.slice(0, id.indexOf('/'));
+    const key = table.name === objectTable.name ? id.slice(bucket.length + 1) : keyOfVersion(bucket, id);
+    const parts = await partsOf({ bucket, key, value: value as ObjectRow });
+    return parts.map(contentFile);
+  },
+  free(table, deleted, { s3 }) {
+    // The sweep at the next start removes the parts of unfinished uploads.
+    if (table.name === partTable.name) return;
+    s3.reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value));
+  },
+};

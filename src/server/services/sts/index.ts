@@ -1,0 +1,82 @@
+/** AWS STS. */
+
+import type { AssumeRoleResponse } from '../../../base/aws/shapes/sts.ts';
+import * as model from '../../../base/aws/shapes/sts.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { HOME_REGION } from '../../../base/ids.ts';
+import type { JsonObject } from '../../../base/text/json.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { effects } from './effects.ts';
+import * as operations from './operations/index.ts';
+import type { Sts } from './sts.ts';
+import { unsignedOperations } from './unsigned-operations.ts';
+
+export const stsService = defineService({
+  name: 'sts',
+  actionPrefix: 'sts',
+  model,
+  start,
+  protocols: [{ unsignedQuery: ({ unsigned }) => unsigned }],
+  // Kubernetes and Vault use a presigned GetCallerIdentity as proof of identity.
+  signatures: { path: 'normalised', presigned: true },
+  errors: {
+    ...commonFaults,
+    unsupported: (what) => new ServiceError('UnsupportedOperation', `${what} is not supported yet.`),
+  },
+  tables: [],
+  resources: [],
+  operations: Object.values(operations).map(recordingSessions),
+  effects,
+  atLimit: {},
+  // A console session must not obtain credentials that outlive it.
+  inConsole: ['AssumeRoleWithWebIdentity', 'GetCallerIdentity'],
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});
+
+function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live }: Platform) {
+  const {
+    dev,
+    regions: [region = HOME_REGION],
+  } = live.current;
+  const directory = new Directory(rows);
+  const allowedIssuers = () => live.current.webIdentityIssuers;
+  const unsigned = unsignedOperations({ directory, clock, region, allowedIssuers });
+  return { rows, engine, sessionKeys, directory, refusals, rootMayAssumeRoles: dev, unsigned };
+}
+
+function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
+  const record = ({ resolve, run }: Behaviour, sts: Sts): Behaviour => ({
+    resolve,
+    async run(input, call, resolved) {
+      const answer = await run(input, call, resolved);
+      call.record.responseElements = sessionElements(answer as Partial<AssumeRoleResponse>);
+      // The keys are read after signing, so that the session's own key is no newer than this.
+      if (call.record.responseElements !== null)
+        call.record.additionalEventData = {
+          ...call.record.additionalEventData,
+          sessionKeyCreated: Math.max(0, ...sts.sessionKeys().map(({ created }) => created)),
+        };
+      return answer;
+    },
+  });
+  return { ...row, bind: (sts, action) => record(row.bind(sts, action), sts) };
+}
+
+/** Returns the ids that link this event to the new session's events. The secret and token are never journalled. */
+function sessionElements({
+  Credentials: made,
+  AssumedRoleUser: user,
+}: Partial<AssumeRoleResponse>): JsonObject | null {
+  if (made === undefined) return null;
+  const credentials = { accessKeyId: made.AccessKeyId, expiration: new Date(made.Expiration).toISOString() };
+  if (user === undefined) return { credentials };
+  return { credentials, assumedRoleUser: { assumedRoleId: user.AssumedRoleId, arn: user.Arn } };
+}

@@ -1,0 +1,79 @@
+/**
+ * Fetches the public keys of OpenID Connect issuers (OpenID Connect Discovery 1.0, section 4). An issuer may misbehave,
+ * so response time and size are limited and redirects are refused.
+ */
+import { createRemoteJWKSet, customFetch, type JWTVerifyGetKey } from 'jose';
+import type { Clock } from '../../../base/clock.ts';
+import { invalidToken, issuerFailed } from './errors.ts';
+
+const TIMEOUT_MS = 5_000;
+const MAX_BYTES = 256 * 1024;
+/** How long the discovered URL of an issuer's keys is cached. */
+const DISCOVERY_MS = 3_600_000;
+/** An unknown key id triggers a refetch. Any client can invent ids, so refetches are at least this far apart. */
+const COOLDOWN_MS = 1_000;
+
+interface Discovered {
+  readonly keys: Promise<JWTVerifyGetKey>;
+  readonly until: number;
+}
+
+/** Caches one key set per issuer. Failed discoveries are not cached. */
+export class IssuerKeys {
+  readonly #clock: Clock;
+  readonly #known = new Map<string, Discovered>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** `issuer` MUST be one that the operator allows. Rejects with IDPCommunicationError or InvalidIdentityToken. */
+  get(issuer: string): Promise<JWTVerifyGetKey> {
+    const now = this.#clock.now();
+    const known = this.#known.get(issuer);
+    if (known !== undefined && known.until > now) return known.keys;
+    const keys = discover(issuer);
+    this.#known.set(issuer, { keys, until: now + DISCOVERY_MS });
+    keys.catch(() => this.#known.delete(issuer));
+    return keys;
+  }
+}
+
+async function discover(issuer: string): Promise<JWTVerifyGetKey> {
+  const discoveryUrl = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+  const response = await boundedFetch(discoveryUrl, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const found = (await response.json().catch(() => undefined)) as
+    | { readonly issuer?: unknown; readonly jwks_uri?: unknown }
+    | undefined;
+  const uri = typeof found?.jwks_uri === 'string' ? URL.parse(found.jwks_uri) : null;
+  // Keys must be fetched over TLS, unless they share the origin of a local issuer that uses plain HTTP.
+  const isSafe = uri?.protocol === 'https:' || (uri !== null && uri.origin === new URL(issuer).origin);
+  if (found?.issuer !== issuer || uri === null || !isSafe)
+    throw invalidToken(`${discoveryUrl} does not describe the issuer ${issuer}.`);
+  return createRemoteJWKSet(uri, {
+    timeoutDuration: TIMEOUT_MS,
+    cooldownDuration: COOLDOWN_MS,
+    [customFetch]: boundedFetch,
+  });
+}
+
+/** Rejects with IDPCommunicationError, which clients retry. */
+async function boundedFetch(url: string, init: RequestInit): Promise<Response> {
+  try {
+    const response = await fetch(url, { ...init, redirect: 'error' });
+    if (response.status !== 200) throw new Error(`status ${response.status}`);
+    const chunks: Uint8Array[] = [];
+    let size = 0;
+    for await (const chunk of response.body ?? []) {
+      size += chunk.length;
+      if (size > MAX_BYTES) throw new Error(`more than ${MAX_BYTES} bytes`);
+      chunks.push(chunk);
+    }
+    return new Response(Buffer.concat(chunks));
+  } catch (error) {
+    const { message, cause } = error as Error;
+    // `fetch` reports only "fetch failed". The real reason, such as an untrusted certificate, is in the cause.
+    const reason = cause instanceof Error ? cause.message : message;
+    throw issuerFailed(`${url} of the identity provider could not be read: ${reason}`);
+  }
+}

@@ -1,0 +1,72 @@
+import type { ConditionValues } from '../../../../base/aws/call.ts';
+import { isOpenTrust } from '../../../../policy/open-trust.ts';
+import { cannotCall, invalid } from '../errors.ts';
+import { createSession, sessionLimits } from '../new-session.ts';
+import { operation } from '../sts.ts';
+import { findRole, trustTarget } from './assume-role.ts';
+
+/** Seconds. */
+const DEFAULT_DURATION = 3600;
+const ACTION = 'sts:AssumeRoleWithWebIdentity';
+
+/** STS API reference, "AssumeRoleWithWebIdentity". Once the token is verified, only the trust policy decides. */
+export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns'],
+  async on(input, { caller }, { directory }) {
+    const role = await findRole(directory, input.RoleArn);
+    const { provider = '', audience = '', subject = '', claims = [] } = caller.webIdentity ?? {};
+    const issuer = provider.toLowerCase();
+    // AWS exposes claims only for some issuers. Expose them for all, so that a Deny on a claim always takes effect.
+    const values = new Map<string, ConditionValues>([
+      ...Array.from(claims, ([name, value]) => [`${issuer}:${name}`, value] as const),
+      [`${issuer}:aud`, [audience]],
+      [`${issuer}:sub`, [subject]],
+      ['sts:rolesessionname', input.RoleSessionName === undefined ? undefined : [input.RoleSessionName]],
+      // Claims that authorise specific roles are not supported.
+      ['sts:roleauthorizedbyidp', ['false']],
+      ['sts:durationseconds', [String(input.DurationSeconds ?? DEFAULT_DURATION)]],
+    ]);
+    const target = trustTarget(ACTION, input.RoleArn, role, undefined, (key) => values.get(key));
+    return { resolved: () => role, targets: [target] };
+  },
+  async run(input, { caller, time, record }, role, sts) {
+    const { webIdentity } = caller;
+    if (role === undefined || webIdentity === undefined)
+      throw cannotCall(`Not authorized to perform ${ACTION}`);
+    const { RoleSessionName: session, ProviderId, DurationSeconds: duration = DEFAULT_DURATION } = input;
+    if (session === undefined) throw invalid('RoleSessionName is required.');
+    if (ProviderId !== undefined)
+      throw invalid(
+        'ProviderId is for OAuth 2.0 access tokens, which are not supported: use an OpenID Connect ID token.',
+      );
+    const { account, id, name, maxSession } = role.value;
+    if (duration > maxSession)
+      throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
+    // The custody report counts such a session as anybody's, also after the trust is narrowed.
+    if (isOpenTrust(role.value.trust)) record.additionalEventData = { openTrust: true };
+    const limits = await sessionLimits(input, account, sts);
+    const { issuer, provider, audience, subject } = webIdentity;
+    const amr = webIdentity.claims.get('amr');
+    const identity = { provider, audience, subject, ...(amr && { amr }) };
+    const claims = {
+      type: 'AssumedRole',
+      account,
+      source: id,
+      name: session,
+      ...identity,
+      ...limits,
+    } as const;
+    return {
+      ...(await createSession(sts, claims, { time, caller }, duration, input.MinimumSessionTokenSize)),
+      AssumedRoleUser: {
+        AssumedRoleId: `${id}:${session}`,
+        Arn: `arn:aws:sts::${account}:assumed-role/${name}/${session}`,
+      },
+      Audience: audience,
+      Provider: issuer,
+      SubjectFromWebIdentityToken: subject,
+    };
+  },
+});

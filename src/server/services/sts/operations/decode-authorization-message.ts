@@ -1,0 +1,57 @@
+import type { DecidingStatement } from '../../../../base/aws/call.ts';
+import { type DecisionExplanation, explainDecision } from '../../../platform/audit/decision-explanation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import { invalidAuthorizationMessage } from '../errors.ts';
+import { operation } from '../sts.ts';
+
+/**
+ * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages, here or on
+ * AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the journal.
+ */
+export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['EncodedMessage'],
+  on: noResource,
+  async run({ EncodedMessage }, { account }, _resolved, { refusals }) {
+    const entry = await refusals.find(account, EncodedMessage);
+    if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
+    throw invalidAuthorizationMessage(
+      "The message must be the id of one of the account's recently refused requests. " +
+        'If KMS refused a call from S3 or EC2, use the id of that call: lockholm audit tail',
+    );
+  },
+});
+
+/** Formats the explanation as AWS does. `failures` lists the Allow statements whose conditions were not met. */
+function decoded({
+  Principal = '',
+  PrincipalId = '',
+  Action,
+  Resource,
+  Missing,
+  Statements,
+}: DecisionExplanation) {
+  const isDenied = Missing === undefined;
+  const items = Statements.map(({ kind, policy, statement, text, unmet }: DecidingStatement) => ({
+    statementId: statement,
+    effect: isDenied ? 'DENY' : 'ALLOW',
+    policyType: kind,
+    policy,
+    statement: text === undefined ? undefined : JSON.parse(text),
+    unmetConditions: unmet,
+  }));
+  return {
+    allowed: false,
+    explicitDeny: isDenied,
+    missingPolicyType: Missing,
+    matchedStatements: { items: isDenied ? items : [] },
+    failures: { items: isDenied ? [] : items },
+    context: {
+      principal: { id: PrincipalId, name: Principal.slice(Principal.lastIndexOf('/') + 1), arn: Principal },
+      action: Action,
+      resource: Resource,
+      conditions: { items: [] },
+    },
+  };
+}

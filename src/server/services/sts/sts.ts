@@ -1,0 +1,24 @@
+/** The dependencies of STS operations. */
+
+import type { Call } from '../../../base/aws/call.ts';
+import type * as model from '../../../base/aws/shapes/sts.ts';
+import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import type { SessionKeys } from '../../platform/auth/session.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+
+export type StsCall = Call<RowsChange>;
+
+export interface Sts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly sessionKeys: () => SessionKeys;
+  readonly directory: Directory;
+  readonly refusals: Audit['refusals'];
+  /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */
+  readonly rootMayAssumeRoles: boolean;
+}
+
+export const operation = operationsOf<typeof model, Sts>();

@@ -1,0 +1,166 @@
+/**
+ * Verifies the token that authenticates AssumeRoleWithWebIdentity. The operator must allow its issuer, the role's
+ * account must have a provider for that issuer, and the provider must list the token's audience.
+ */
+import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
+import type { WebIdentity } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { messageOf, ServiceError } from '../../../base/errors.ts';
+import { type AccountId, accountInArn, parseAccountId, type Region } from '../../../base/ids.ts';
+import type { Authenticated } from '../../platform/auth/authenticator.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import { providerArn } from '../iam/index.ts';
+import { invalidToken } from './errors.ts';
+import { IssuerKeys } from './issuer-keys.ts';
+
+export interface WebIdentityParts {
+  readonly directory: Directory;
+  readonly clock: Clock;
+  /** The Region for journal entries, because the request names none. */
+  readonly region: Region;
+  /** URLs that tokens may name as their `iss`. */
+  readonly allowedIssuers: () => readonly string[];
+}
+
+/** The accepted signature algorithms (IAM user guide, "Create an OpenID Connect identity provider"). */
+const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'ES256', 'ES384', 'ES512'];
+const MAX_SUBJECT = 255;
+/** The model's limit, in characters. The token is parsed before the input is validated. */
+const MAX_TOKEN = 20_000;
+/** Seconds by which an issuer's clock may be ahead. AWS documents no value, so this follows Kerberos. */
+const CLOCK_TOLERANCE = 300;
+/** The maximum age of a token in seconds. AWS has the same, undocumented limit. */
+const MAX_AGE = 86_400;
+const AWS_CLAIMS = 'https://aws.amazon.com/';
+
+/** Checks the operator's allowlist before any fetch, so clients cannot make the server contact arbitrary hosts. */
+export class WebIdentityVerifier {
+  readonly #parts: WebIdentityParts;
+  readonly #keys: IssuerKeys;
+
+  constructor(parts: WebIdentityParts) {
+    this.#parts = parts;
+    this.#keys = new IssuerKeys(parts.clock);
+  }
+
+  /** Rejects with InvalidIdentityToken, ExpiredIdentityToken, IDPRejectedClaim or IDPCommunicationError. */
+  async authenticate(token: string, roleArn: string): Promise<Authenticated> {
+    const { directory, region, allowedIssuers } = this.#parts;
+    const issuer = issuerOf(token);
+    if (!allowedIssuers().some((allowed) => withoutSlash(allowed) === withoutSlash(issuer)))
+      throw invalidToken(`The operator of this server does not allow the issuer ${issuer.slice(0, 255)}.`);
+    const account = parseAccountId(accountInArn(roleArn));
+    const provider = withoutSlash(issuer).replace(/^https?:\/\//, '');
+    const found = account && (await directory.find(account, 'oidc-provider', provider));
+    // The directory lookup ignores case, but an issuer's path is case-sensitive.
+    if (account === undefined || found?.value.name !== provider)
+      throw invalidToken(`No OpenIDConnect provider found in your account for ${issuer}`);
+    const identity = await this.#verify(token, { issuer, provider, audiences: found.value.clientIds });
+    return { caller: callerOf(account, identity), region };
+  }
+
+  async #verify(
+    token: string,
+    { issuer, provider, audiences }: { issuer: string; provider: string; audiences: readonly string[] },
+  ): Promise<WebIdentity> {
+    const keys = await this.#keys.get(issuer);
+    const now = Math.floor(this.#parts.clock.now() / 1000);
+    const { payload } = await jwtVerify(token, keys, {
+      issuer,
+      algorithms: ALGORITHMS,
+      currentDate: new Date(now * 1000),
+      clockTolerance: CLOCK_TOLERANCE,
+      maxTokenAge: MAX_AGE - CLOCK_TOLERANCE,
+      requiredClaims: ['aud', 'sub', 'iat', 'exp'],
+    }).catch((error: unknown) => {
+      throw refusalOf(error, now);
+    });
+    // Like AWS, grant no tolerance here: a token that has expired may have leaked.
+    if (payload.exp === undefined || payload.exp <= now) throw expired(payload, now);
+    // The authorised party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC federation").
+    const audience = [payload.azp ?? payload.aud]
+      .flat()
+      .find((each): each is string => typeof each === 'string' && audiences.includes(each));
+    if (audience === undefined) throw invalidToken('Incorrect token audience');
+    const { sub: subject } = payload;
+    if (typeof subject !== 'string' || subject === '' || subject.length > MAX_SUBJECT)
+      throw invalidToken(`The claim sub must have 1 to ${MAX_SUBJECT} characters.`);
+    // Refuse session tags and source identities, because ignoring them could change policy decisions.
+    const unsupported = Object.keys(payload).find((name) => name.startsWith(AWS_CLAIMS));
+    if (unsupported !== undefined)
+      throw new ServiceError('IDPRejectedClaim', `The claim ${unsupported} is not supported.`);
+    return { issuer, provider, audience, subject, claims: comparable(payload) };
+  }
+}
+
+/**
+ * Returns the claims by the names in condition keys. A member of an object is named like `google/organization_number`.
+ * Condition keys ignore case, so it throws if two claims have one key: a claim that the user chooses, such as `Team`,
+ * could satisfy a condition on the issuer's `team`.
+ */
+function comparable(payload: JWTPayload): WebIdentity['claims'] {
+  const claims = new Map<string, readonly string[]>();
+  const keys = new Set<string>();
+  const add = (name: string, value: unknown): void => {
+    const key = name.toLowerCase();
+    if (keys.has(key))
+      throw new ServiceError(
+        'IDPRejectedClaim',
+        `The token has several claims that policies would name ${key.slice(0, 255)}.`,
+      );
+    keys.add(key);
+    const values = [value].flat().filter((each) => typeof each !== 'object');
+    if (values.length > 0) claims.set(key, values.map(String));
+  };
+  for (const [name, value] of Object.entries(payload)) {
+    // A null or an object gives its own name no value, but still takes that name.
+    add(name, value);
+    if (typeof value === 'object' && !Array.isArray(value))
+      for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
+  }
+  return claims.set('oaud', claims.get('aud') ?? []);
+}
+
+const withoutSlash = (url: string): string => url.replace(/\/$/, '');
+
+function issuerOf(token: string): string {
+  let payload: JWTPayload | undefined;
+  try {
+    if (token.length <= MAX_TOKEN) payload = decodeJwt(token);
+  } catch {
+    // Refused below.
+  }
+  if (typeof payload?.iss !== 'string')
+    throw invalidToken(
+      'The ID Token provided is not a valid JWT. (You may see this error if you sent an Access Token)',
+    );
+  return payload.iss;
+}
+
+const callerOf = (account: AccountId, identity: WebIdentity) =>
+  Object.freeze({
+    type: 'WebIdentityUser',
+    account,
+    arn: providerArn(account, identity.provider),
+    principalId: `${identity.provider}:${identity.audience}:${identity.subject}`,
+    webIdentity: identity,
+  } as const);
+
+const expired = ({ exp = 0, iat = 0 }: JWTPayload, now: number): ServiceError =>
+  new ServiceError(
+    'ExpiredIdentityToken',
+    exp <= now
+      ? `Token expired: current date/time ${now} must be before the expiration date/time ${exp}`
+      : `Token too old: ${now - iat}`,
+  );
+
+function refusalOf(error: unknown, now: number): ServiceError {
+  if (error instanceof errors.JWTExpired) return expired(error.payload, now);
+  if (error instanceof errors.JWTClaimValidationFailed && error.claim === 'aud')
+    return invalidToken('Incorrect token audience');
+  if (error instanceof errors.JWKSTimeout)
+    return new ServiceError('IDPCommunicationError', 'The identity provider did not answer in time.');
+  if (error instanceof ServiceError) return error;
+  // A key that the issuer published can be malformed or too short, which jose does not report as a JOSEError.
+  return invalidToken(`The token could not be verified: ${messageOf(error)}`);
+}

@@ -1,0 +1,38 @@
+/** TagResources and UntagResources: each resource is changed by its own call, and can fail independently. */
+
+import type { FailureInfo } from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { invalidParameter } from './errors.ts';
+import type { NamedResource, Tagging } from './tagging.ts';
+
+export interface Changed {
+  readonly FailedResourcesMap: Readonly<Record<string, FailureInfo>>;
+}
+
+/** Applies `change` to each distinct ARN. Returns the resources that failed, each with the error of its service. */
+export async function changeEach(
+  arns: readonly string[],
+  call: ServiceCall,
+  { sources }: Tagging,
+  change: (resource: NamedResource) => Promise<void>,
+): Promise<Changed> {
+  const failures: [string, FailureInfo][] = [];
+  for (const arn of new Set(arns)) {
+    try {
+      const resource = sources.map((source) => source.named(arn, call)).find((each) => each !== undefined);
+      if (resource === undefined) throw invalidParameter('The resource is not one that can be tagged here.');
+      await change(resource);
+      call.record.resources.push(arn);
+    } catch (error) {
+      failures.push([arn, failure(error)]);
+    }
+  }
+  return { FailedResourcesMap: Object.fromEntries(failures) };
+}
+
+function failure(error: unknown): FailureInfo {
+  if (!(error instanceof ServiceError)) throw error;
+  const { code, fault, message } = error;
+  return { StatusCode: fault === 'client' ? 400 : 500, ErrorCode: code, ErrorMessage: message };
+}

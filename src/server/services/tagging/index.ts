@@ -1,0 +1,44 @@
+/** The Resource Groups Tagging API, by which inventories such as Cloud Custodian find resources. */
+
+import * as model from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { distinctTagsCache } from './distinct-tags.ts';
+import { effects } from './effects.ts';
+import { invalidParameter } from './errors.ts';
+import * as operations from './operations/index.ts';
+import { resourceSources } from './sources.ts';
+import type { Tagging } from './tagging.ts';
+
+const SEARCHES_AT_ONCE = 4;
+
+export const taggingService = defineService({
+  name: 'tagging',
+  actionPrefix: 'tag',
+  model,
+  start: (platform: Platform): Tagging => ({
+    sources: resourceSources(platform),
+    searches: new FairQueue(SEARCHES_AT_ONCE, { slots: SEARCHES_AT_ONCE / 2 }),
+    distinctTags: distinctTagsCache(),
+  }),
+  protocols: ['json', 'cbor'],
+  signatures: 'standard',
+  errors: {
+    quota: 'ConstraintViolationException',
+    internal: 'InternalServiceException',
+    unavailable: 'InternalServiceException',
+    unsupported: (what) => invalidParameter(`${what} is not supported yet.`),
+  },
+  tables: [],
+  resources: [],
+  operations: Object.values(operations),
+  effects,
+  atLimit: {},
+  inConsole: 'all',
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});

@@ -1,0 +1,61 @@
+/** The dependencies of the tagging operations. */
+
+import type * as model from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
+import type { AccountRegion } from '../../../base/ids.ts';
+import type { LruCache } from '../../../base/lru-cache.ts';
+import type { FairQueue } from '../../../base/scheduling/fair-queue.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+
+export type Tags = Readonly<Record<string, string>>;
+
+export interface TaggedResource {
+  readonly arn: string;
+  readonly tags: Tags;
+}
+export interface ListedResource extends TaggedResource {
+  /** The sort key within the source. */
+  readonly id: string;
+}
+
+/** The resources of one kind. */
+export interface ResourceSource {
+  /** As in ResourceTypeFilters: `kms:key`. */
+  readonly type: string;
+  /** Lists resources by id, starting after `after`. Returns fewer than `limit` only if there are no more. */
+  list(
+    accountRegion: AccountRegion,
+    after: string | undefined,
+    limit: number,
+  ): Promise<readonly ListedResource[]>;
+  /** Returns a handle for an ARN, or undefined if the ARN is of another resource type. */
+  named(arn: string, scope: AccountRegion): NamedResource | undefined;
+}
+
+export interface NamedResource {
+  /** Finds a resource of the account and Region. Undefined if it does not exist there. */
+  find(): Promise<TaggedResource | undefined>;
+  /** `tag` and `untag` call the resource's service as the caller, and reject with its ServiceError. */
+  tag(call: ServiceCall, tags: Tags): Promise<void>;
+  untag(call: ServiceCall, tagKeys: readonly string[]): Promise<void>;
+}
+
+/** The distinct tag keys, or the distinct values of one tag key. */
+export interface DistinctTags {
+  /** Sorted in ascending order. */
+  readonly items: readonly string[];
+  /** Whether `items` reaches the end of the listing. */
+  readonly isWhole: boolean;
+  /** When they were read, in milliseconds since the epoch. */
+  readonly time: number;
+}
+
+export interface Tagging {
+  readonly sources: readonly ResourceSource[];
+  /** Limits concurrent searches, because an account may have many thousands of resources. */
+  readonly searches: FairQueue;
+  /** The latest results of GetTagKeys and GetTagValues, keyed by listing. */
+  readonly distinctTags: LruCache<DistinctTags>;
+}
+
+export const operation = operationsOf<typeof model, Tagging>();

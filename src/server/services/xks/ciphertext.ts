@@ -1,0 +1,62 @@
+/** Converts between the proxy's ciphertexts and those of a KMS key: docs/internals/formats/xks-ciphertext.md. */
+
+import { createHash } from 'node:crypto';
+import { GCM_TAG_SIZE } from '../../../base/crypto/gcm.ts';
+import { HEADER_SIZE, NAME_SIZE, XKS_CONTEXT } from '../../../keys/engine/protocol/ciphertext.ts';
+
+const VERSION = 1;
+/** The bytes of the key material id that the metadata has. */
+const ID_SIZE = 16;
+export const IV_SIZE = HEADER_SIZE - NAME_SIZE;
+
+export interface XksCiphertext {
+  readonly ciphertextMetadata: Uint8Array;
+  readonly initializationVector: Uint8Array;
+  readonly ciphertext: Uint8Array;
+  readonly authenticationTag: Uint8Array;
+}
+
+export function encodeMetadata(materialId: string): Buffer {
+  const metadata = Buffer.allocUnsafe(1 + ID_SIZE);
+  metadata[0] = VERSION;
+  metadata.write(materialId, 1, 'hex');
+  return metadata;
+}
+
+/** Returns the beginning of the key material id, in hexadecimal, or undefined if the metadata is not of this format. */
+export const parseMetadata = (metadata: Uint8Array): string | undefined =>
+  metadata.length === 1 + ID_SIZE && metadata[0] === VERSION
+    ? Buffer.from(metadata).toString('hex', 1)
+    : undefined;
+
+/** Returns what takes the place of the encryption context. `aad` has at most 65,535 bytes. */
+export const encodeContext = (aad: Uint8Array, metadata: Uint8Array): Buffer =>
+  Buffer.concat([
+    XKS_CONTEXT,
+    Uint8Array.of(aad.length >> 8, aad.length & 0xff),
+    aad,
+    Uint8Array.of(metadata.length),
+    metadata,
+  ]);
+
+/** Splits a ciphertext of the KMS key, and drops its name. */
+export const splitBlob = (blob: Uint8Array, ciphertextMetadata: Uint8Array): XksCiphertext => ({
+  ciphertextMetadata,
+  initializationVector: blob.subarray(NAME_SIZE, HEADER_SIZE),
+  ciphertext: blob.subarray(HEADER_SIZE, -GCM_TAG_SIZE),
+  authenticationTag: blob.subarray(-GCM_TAG_SIZE),
+});
+
+/** The inverse of `splitBlob`. `name` is the header up to the nonce. */
+export const joinBlob = (name: Uint8Array, parts: XksCiphertext): Buffer =>
+  Buffer.concat([name, parts.initializationVector, parts.ciphertext, parts.authenticationTag]);
+
+/** XKS proxy API specification, appendix C, "Ciphertext Data Integrity Value (CDIV) Implementation Guidelines". */
+export const integrityValue = (aad: Uint8Array, parts: XksCiphertext): Buffer =>
+  createHash('sha256')
+    .update(aad)
+    .update(parts.ciphertextMetadata)
+    .update(parts.initializationVector)
+    .update(parts.ciphertext)
+    .update(parts.authenticationTag)
+    .digest();

@@ -1,0 +1,28 @@
+/** A caller may expose a key only if it may change the key's policy, and so could share the key anyway. */
+
+import type { Target } from '../../../base/aws/call.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '../kms/index.ts';
+
+/** Returns the target for an action on a key of the caller's account. The key's policy binds the root user too. */
+export const keyTarget = (
+  key: KeyRecord,
+  action: string,
+  members: KmsRow['conditions'],
+  call: ServiceCall,
+  kms: Kms,
+) =>
+  ({
+    action,
+    resource: arnOf(key),
+    account: key.account,
+    policy: key.policy,
+    policyIsRequired: true,
+    conditions: conditionValues(members, {}, { key }, call, kms),
+  }) satisfies Target;
+
+const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
+
+/** Adding a key to a proxy needs this, and so does a new credential for a proxy that has the key. */
+export const exposureTarget = (key: KeyRecord, call: ServiceCall, kms: Kms): Target =>
+  keyTarget(key, 'kms:PutKeyPolicy', members, call, kms);

@@ -1,0 +1,67 @@
+/**
+ * Proxies for AWS's external key stores: docs/use/xks-proxy.md. Tenants manage them with this service, on the main port.
+ * `calls/` has the calls of AWS KMS, which only the listener of `--xks-listen` serves.
+ */
+
+import * as model from '../../../base/aws/shapes/xks.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { kmsService } from '../kms/index.ts';
+import { credentialTable } from './credentials.ts';
+import { createProxyCredential, deleteProxyCredential } from './operations/credentials.ts';
+import { deleteExternalKey, putExternalKey } from './operations/external-keys.ts';
+import { createProxy, deleteProxy, describeProxy, listProxies } from './operations/proxies.ts';
+import { proxyResource, proxyTable } from './proxies.ts';
+import type { Xks } from './xks.ts';
+
+export const xksService = defineService({
+  name: 'xks',
+  actionPrefix: 'xks',
+  model,
+  async start({ rows, engine, clock, audit, use }: Platform): Promise<Xks> {
+    return { rows, engine, clock, audit, kms: await use(kmsService), endpoint: undefined };
+  },
+  protocols: ['json'],
+  signatures: 'standard',
+  errors: {
+    ...commonFaults,
+    unsupported: (what) => new ServiceError('UnsupportedOperationException', `${what} is not supported.`),
+  },
+  tables: [proxyTable, credentialTable],
+  resources: [proxyResource],
+  operations: [
+    createProxy,
+    describeProxy,
+    listProxies,
+    deleteProxy,
+    createProxyCredential,
+    deleteProxyCredential,
+    putExternalKey,
+    deleteExternalKey,
+  ],
+  effects: {
+    CreateProxy: 'none',
+    DescribeProxy: 'none',
+    ListProxies: 'none',
+    DeleteProxy: 'none',
+    // These two also need kms:PutKeyPolicy on each key that they expose, and the report counts that.
+    CreateProxyCredential: 'none',
+    PutExternalKey: 'none',
+    DeleteProxyCredential: 'none',
+    DeleteExternalKey: 'none',
+  },
+  atLimit: { CreateProxyCredential: 'overdraft' },
+  inConsole: [],
+  content: 'none',
+  init: 'none',
+  problems: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});
+
+// Other folders may use these.
+
+export { xksProtocol } from './calls/protocol.ts';
+export { listProxies, type ProxyRecord, proxyArn } from './proxies.ts';

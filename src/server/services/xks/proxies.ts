@@ -1,0 +1,75 @@
+/** A proxy is one row with its keys and the ids of its credentials, so that any two changes of it conflict. */
+
+import type { Usage } from '../../../base/aws/shapes/xks.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { type AccountRegion, accountRegionPrefix, type KeyId, PARTITION } from '../../../base/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import { regionalResource } from '../../platform/service/resource.ts';
+
+export interface ProxyName extends AccountRegion {
+  readonly name: string;
+}
+
+export interface ExternalKey {
+  /** AWS's `XksKeyId`. */
+  readonly name: string;
+  /** A KMS key of the proxy's account and Region. It may have been deleted. */
+  readonly keyId: KeyId;
+  readonly usage: readonly Usage[];
+}
+
+/** Times are milliseconds since the epoch. */
+export interface ProxyRecord extends ProxyName {
+  readonly created: number;
+  readonly keys: readonly ExternalKey[];
+  readonly credentials: readonly { readonly accessKeyId: string; readonly created: number }[];
+}
+
+/** The limit on keys also bounds the decisions that a new credential needs. */
+export const limits = { proxies: 20, keys: 250, credentials: 2 } as const;
+
+export const proxyTable = defineTable<ProxyRecord>({
+  name: 'xks-proxy',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+export const proxyRowId = (proxy: ProxyName): string => accountRegionPrefix(proxy) + proxy.name;
+export const proxyArn = ({ account, region, name }: ProxyName): string =>
+  `arn:${PARTITION}:xks:${region}:${account}:proxy/${name}`;
+/** Returns AWS's `XksProxyUriPath`. */
+export const uriPathOf = (proxy: ProxyName): string => `/${proxyRowId(proxy)}/kms/xks/v1`;
+
+/** Lists the proxies of one account and Region, or of all. */
+export const listProxies = (rows: Rows, scope?: AccountRegion): Promise<readonly ProxyRecord[]> =>
+  Array.fromAsync(scanAll(rows, proxyTable, scope ? accountRegionPrefix(scope) : ''), ({ value }) => value);
+
+export const notFound = (message: string) => new ServiceError('NotFoundException', message);
+export const conflict = (message: string) => new ServiceError('ConflictException', message);
+export const limitExceeded = (message: string) => new ServiceError('LimitExceededException', message);
+
+export const proxyResource = regionalResource({
+  type: 'xks:proxy',
+  table: proxyTable,
+  arn: (scope, name) => proxyArn({ ...scope, name }),
+  require(found, name) {
+    if (found === undefined) throw notFound(`There is no proxy ${name}.`);
+    return found;
+  },
+  tags: 'none',
+  policy: 'none',
+  encryptedUnder: 'none',
+  disclosure: {
+    withheld:
+      'The data behind an XKS proxy is stored by the provider that calls it. Its keys and credentials are never disclosed, and no order decrypts its ciphertexts.',
+  },
+});

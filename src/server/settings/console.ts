@@ -1,0 +1,105 @@
+/** The settings of the console. */
+
+import { isIP } from 'node:net';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { issuers, listenAddress, type Parser } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+export const CONSOLE_ADDRESS = { host: '127.0.0.1', port: 4567 } as const;
+
+/** Browsers offer the cryptography that signs requests only on HTTPS and on loopback. */
+const secureOrigin: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  const url = URL.parse(String(raw));
+  const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|\]$/g, ''));
+  if (url !== null && url.href === `${url.origin}/` && (url.protocol === 'https:' || isLocal))
+    return url.origin;
+  throw new NotAllowed(
+    'an address without a path, such as https://console.example.com or http://localhost:4567',
+  );
+};
+
+const optionalText: Parser<string | null> = (raw) => {
+  if (typeof raw !== 'string') throw new NotAllowed('a text');
+  return raw || null;
+};
+
+const none = { default: '', defaultText: 'none' };
+
+export const consoleRows: readonly SettingRow[] = [
+  row('consoleListen', {
+    takes: '<host:port|off>',
+    description: 'where the console is served; beyond loopback it needs TLS',
+    default: '',
+    defaultText: '127.0.0.1:4567; off if --listen has port 0',
+    parse: (raw, folder) => (raw === '' ? null : raw === 'off' ? raw : listenAddress(raw, folder)),
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('consoleUrl', {
+    takes: '<url>',
+    description: 'the address at which browsers reach the console, for sign-in links',
+    default: '',
+    defaultText: 'that of --console-listen',
+    parse: secureOrigin,
+    // The page at this address receives the sign-in links of all tenants.
+    needsApproval: true,
+    isShared: false,
+  }),
+  row('consoleOidcIssuer', {
+    ...none,
+    takes: '<url>',
+    description: 'the one of --web-identity-issuers with which users can sign in to the console',
+    parse: (raw, folder) => (raw === '' ? null : (issuers([raw], folder)[0] ?? null)),
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('consoleOidcClient', {
+    ...none,
+    takes: '<id>',
+    description: "the console's client id at that issuer",
+    parse: optionalText,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('consoleOidcRole', {
+    ...none,
+    takes: '<arn>',
+    description: 'the role that the sign-in page suggests',
+    parse: optionalText,
+    needsApproval: false,
+    isShared: false,
+  }),
+];
+
+/** Returns the host of the API's listener or the console's, whichever reaches further. Both carry objects and secrets. */
+export const widestHost = ({ listen, consoleListen }: Pick<Settings, 'listen' | 'consoleListen'>): string =>
+  isLoopback(listen.host) && consoleListen !== null && consoleListen !== 'off'
+    ? consoleListen.host
+    : listen.host;
+
+/** Returns what is wrong with the combination of the console's settings. */
+export function consoleProblems(settings: Settings): readonly string[] {
+  const { consoleListen: address, consoleOidcIssuer: issuer } = settings;
+  const isRemote = address !== null && address !== 'off' && !isLoopback(address.host);
+  const hasTls = settings.tls === 'auto' || settings.tlsCert !== null;
+  return [
+    isRemote &&
+      !hasTls &&
+      settings.consoleUrl === null &&
+      'console-listen: beyond loopback the console needs TLS: set tls-cert and tls-key, or tls auto. ' +
+        'Behind a TLS proxy or a forwarded port, set console-url to the address that browsers use',
+    // Links would begin with this name, which may lead a browser to another machine. Custodians approve only console-url.
+    isRemote &&
+      isIP(address.host) === 0 &&
+      settings.consoleUrl === null &&
+      'console-listen: with a host name, also set console-url to the address that browsers use',
+    (issuer === null) !== (settings.consoleOidcClient === null) &&
+      'console-oidc-issuer and console-oidc-client must be set together',
+    issuer !== null &&
+      !settings.webIdentityIssuers.includes(issuer) &&
+      'console-oidc-issuer must also be listed in web-identity-issuers',
+  ].filter((problem) => problem !== false);
+}

@@ -1,0 +1,146 @@
+/**
+ * Facts about the outside world that only people can know: who is under which law, who has root on which host,
+ * who keeps which secret. The custody report reasons with them, naming who declared each and when.
+ */
+import { parse } from 'yaml';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import type { Parser } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+
+export interface DeclaredFact {
+  readonly fact: FactName;
+  /** The arguments of the fact. A list has `, ` between its items, which contain no comma. */
+  readonly about: Readonly<Record<string, string>>;
+  readonly declaredBy: string;
+  /** An ISO 8601 date, or date and time with its offset. */
+  readonly declaredAt: string;
+}
+
+/** The arguments of each fact, in order. A trailing `?` marks an optional one. */
+const declarable = {
+  party: ['party', 'kind', 'owner'],
+  law: ['party', 'law'],
+  selfhosted: ['account'],
+  root: ['party', 'host'],
+  provider: ['party', 'host'],
+  sealedmem: ['host'],
+  account: ['party', 'user'],
+  confined: ['party'],
+  net: ['party', 'process'],
+  keeper: ['party', 'secret'],
+  share: ['party', 'secret'],
+  quorum: ['secret', 'k'],
+  approve: ['act', 'group', 'k', 'key?'],
+  sole: ['party', 'material'],
+  chooses: ['party', 'process', 'mode'],
+  place: ['place', 'kind', 'host?', 'until?'],
+  reader: ['party', 'place'],
+  retention: ['place', 'days'],
+  strong: ['secret'],
+  remote: ['secret'],
+  tls: ['process'],
+} as const;
+export type FactName = keyof typeof declarable;
+const names = Object.keys(declarable) as readonly FactName[];
+
+/**
+ * The allowed values of enumerated arguments. In `chooses(P,Proc,auto|tenant)`, a new build takes effect either
+ * automatically or when the tenant acts. In `approve(Act,Group,k)`, the only act that can need approval is using keys.
+ */
+const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'], act: ['use'] };
+const counts: readonly string[] = ['k', 'days'];
+const MAX_GROUP = 1_000;
+const ISO =
+  /^[0-9]{4}-[0-9]{2}-[0-9]{2}(?:T[0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?(?:Z|[+-][0-9]{2}:[0-9]{2}))?$/;
+const MAX_TEXT = 500;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Parses a list of facts, or a string that contains one in YAML, as the environment variable does. */
+export const declaredFacts: Parser<readonly DeclaredFact[]> = (raw) => {
+  const list = typeof raw === 'string' ? parsedText(raw) : raw;
+  if (!Array.isArray(list))
+    throw new NotAllowed('a list of facts, each with fact, declared-by and declared-at');
+  return list.map((item, index) => declaredFact(item, [index]));
+};
+
+function parsedText(raw: string): unknown {
+  try {
+    return parse(raw);
+  } catch (error) {
+    throw new NotAllowed(`a list of facts in YAML or JSON (${(error as Error).message.split('\n')[0]})`);
+  }
+}
+
+function declaredFact(item: unknown, path: readonly (string | number)[]): DeclaredFact {
+  if (typeof item !== 'object' || item === null || Array.isArray(item)) {
+    throw new NotAllowed(
+      'a fact, such as {fact: law, party: ..., law: ..., declared-by: ..., declared-at: ...}',
+      path,
+    );
+  }
+  const fields = item as Fields;
+  const fact = names.find((name) => name === fields.fact);
+  if (fact === undefined) {
+    const hint = didYouMean(String(fields.fact), names);
+    throw new NotAllowed(`fact must be one of ${names.join(', ')}${hint}`, [...path, 'fact']);
+  }
+  refuseUnknown(fields, fact, path);
+  const value = (key: string) => textOf(fields, key, fact, path);
+  const given = declarable[fact].filter((key) => !key.endsWith('?') || fields[nameOf(key)] !== undefined);
+  const about = Object.fromEntries(
+    given.map(nameOf).map((key) => [key, key === 'group' ? groupOf(fields, path) : value(key)]),
+  );
+  for (const [key, allowed] of Object.entries(words)) {
+    if (about[key] !== undefined && !allowed.includes(about[key]))
+      throw new NotAllowed(`${key} must be one of ${allowed.join(', ')}`, [...path, key]);
+  }
+  if (about.until !== undefined) dateOf(about.until, 'until', path);
+  for (const key of counts)
+    if (about[key] !== undefined && !/^[1-9][0-9]{0,3}$/.test(about[key]))
+      throw new NotAllowed(`${key} must be an integer from 1 to 9999`, [...path, key]);
+  return {
+    fact,
+    about,
+    declaredBy: value('declared-by'),
+    declaredAt: dateOf(value('declared-at'), 'declared-at', path),
+  };
+}
+
+function refuseUnknown(fields: Fields, fact: FactName, path: readonly (string | number)[]): void {
+  const known = ['fact', ...declarable[fact].map(nameOf), 'declared-by', 'declared-at'];
+  for (const key of Object.keys(fields)) {
+    if (known.includes(key)) continue;
+    throw new NotAllowed(`${fact} has ${known.join(', ')}, not "${key}"${didYouMean(key, known)}`, [
+      ...path,
+      key,
+    ]);
+  }
+}
+
+const nameOf = (key: string): string => key.replace('?', '');
+
+function groupOf({ group }: Fields, path: readonly (string | number)[]): string {
+  const isName = (item: unknown) =>
+    typeof item === 'string' && item.trim() !== '' && item.length <= MAX_TEXT && !item.includes(',');
+  if (Array.isArray(group) && group.length > 0 && group.length <= MAX_GROUP && group.every(isName))
+    return group.join(', ');
+  throw new NotAllowed('group must be a list of names without commas', [...path, 'group']);
+}
+
+function textOf(fields: Fields, key: string, fact: FactName, path: readonly (string | number)[]): string {
+  const value = counts.includes(key) && typeof fields[key] === 'number' ? String(fields[key]) : fields[key];
+  if (value === undefined) throw new NotAllowed(`${fact} needs ${key}`, path);
+  if (typeof value !== 'string' || value.trim() === '' || value.length > MAX_TEXT) {
+    throw new NotAllowed(
+      `${key} must be a string of 1 to ${MAX_TEXT} characters (quote it if YAML takes it for a number)`,
+      [...path, key],
+    );
+  }
+  return value;
+}
+
+function dateOf(value: string, key: string, path: readonly (string | number)[]): string {
+  if (ISO.test(value) && !Number.isNaN(Date.parse(value))) return value;
+  throw new NotAllowed(`${key} must be a date such as 2026-11-24 or 2026-11-24T09:30:00Z`, [...path, key]);
+}

@@ -1,0 +1,101 @@
+/**
+ * Reloadable settings. The supervisor reads them, because only it has the flags and environment of `lockholm serve`.
+ */
+
+import type { Log } from '../../base/log.ts';
+import type { JsonObject } from '../../base/text/json.ts';
+import { reloadSettings } from './reload.ts';
+import { freezeSettings, type Settings } from './settings.ts';
+
+/** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
+export type Reloaded =
+  | {
+      readonly settings: JsonObject;
+      readonly changed: readonly string[];
+      readonly needRestart: readonly string[];
+      /** The absolute path of the settings file, if there is one. */
+      readonly file?: string;
+    }
+  /** The settings are not valid, and nothing changed. */
+  | { readonly problem: string };
+
+/** Holds the front's current settings as one frozen value, which a reload replaces as a whole. */
+export class LiveSettings {
+  /** Called with each new value. A reload is complete when it resolves. */
+  onChange: (settings: Settings) => Promise<void> = () => Promise.resolve();
+  #current: Settings;
+  #own: Settings;
+  #shared: Partial<Settings> = {};
+  #overrides: Partial<Settings> = {};
+  readonly #request: () => void;
+  #waiting: PromiseWithResolvers<Reloaded>[] = [];
+
+  /** `request` requests a reload from the supervisor, whose result is passed to `take`. */
+  constructor(settings: Settings, request: () => void) {
+    this.#current = settings;
+    this.#own = settings;
+    this.#request = request;
+  }
+
+  get current(): Settings {
+    return this.#current;
+  }
+
+  /** The settings as the operator gave them, without overrides. */
+  get given(): Settings {
+    return { ...this.#own, ...this.#shared };
+  }
+
+  /** The settings as this process read them, without those that nodes share. */
+  get own(): Settings {
+    return this.#own;
+  }
+
+  /** Replaces some of the given values by those of all nodes. */
+  share(values: Partial<Settings>): void {
+    this.#shared = values;
+    this.override(this.#overrides);
+  }
+
+  /** Fixes the values of some settings, also against later reloads. */
+  override(values: Partial<Settings>): void {
+    this.#overrides = values;
+    this.#current = freezeSettings({ ...this.given, ...values });
+  }
+
+  reload(): Promise<Reloaded> {
+    const waiting = Promise.withResolvers<Reloaded>();
+    this.#waiting.push(waiting);
+    this.#request();
+    return waiting.promise;
+  }
+
+  async take(reloaded: Reloaded, log: Log): Promise<void> {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    try {
+      if ('problem' in reloaded) log.error('the settings were not reloaded', reloaded);
+      const outcome = 'problem' in reloaded ? reloaded : await this.#apply(reloaded, log);
+      for (const { resolve } of waiting) resolve(outcome);
+    } catch (error) {
+      log.error('the reloaded settings could not be recorded', { error });
+      for (const { reject } of waiting) reject(error);
+    }
+  }
+
+  /** The result also names the shared settings that changed because this node's values have replaced them. */
+  async #apply({ settings, ...read }: Exclude<Reloaded, { problem: string }>, log: Log): Promise<Reloaded> {
+    const before = this.given;
+    this.#own = settings as unknown as Settings;
+    this.override(this.#overrides);
+    await this.onChange(this.#current);
+    const { changed, needRestart } = reloadSettings(before, this.given);
+    const names = {
+      ...read,
+      changed: [...new Set([...read.changed, ...changed])],
+      needRestart: [...new Set([...read.needRestart, ...needRestart])],
+    };
+    log.info('the settings were reloaded', names);
+    return { settings, ...names };
+  }
+}

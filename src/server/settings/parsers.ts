@@ -1,0 +1,169 @@
+/** Parsers of settings, from the value of a flag, a variable or YAML. Each throws NotAllowed. */
+import { isIPv6 } from 'node:net';
+import { resolve } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { parseRegion, type Region } from '../../base/ids.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { isNetwork } from '../../base/net/trusted-proxies.ts';
+import { type Device, readDevices } from '../../keys/hsm-host/devices.ts';
+import { NotAllowed } from './problems.ts';
+
+/** `folder` is the base of a relative path. */
+export type Parser<T> = (raw: unknown, folder: string) => T;
+
+export interface ListenAddress {
+  readonly host: string;
+  /** 0: any free port. */
+  readonly port: number;
+  /** Whether the nodes of `--nodes` share it. */
+  readonly reusePort?: true;
+}
+
+const UNITS: Readonly<Record<string, number>> = {
+  '': 1,
+  KiB: 1024,
+  MiB: 1024 ** 2,
+  GiB: 1024 ** 3,
+  TiB: 1024 ** 4,
+};
+const HOST_NAME = /^[A-Za-z0-9](?:[A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$/;
+
+function text(raw: unknown, allowed: string): string {
+  if (typeof raw !== 'string' || raw === '' || raw.includes('\0')) throw new NotAllowed(allowed);
+  return raw;
+}
+
+/** Parses a non-empty path and makes it absolute. */
+export const path: Parser<string> = (raw, folder) => resolve(folder, text(raw, 'a path'));
+
+/** Like `path`, but returns null for an empty string. */
+export const optionalPath: Parser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
+
+/** Reads the file at a path, so that its content is the setting. An empty string means no devices. */
+export const devices: Parser<readonly Device[]> = (raw, folder) => {
+  const file = optionalPath(raw, folder);
+  try {
+    return file === null ? [] : readDevices(file);
+  } catch (error) {
+    throw new NotAllowed(messageOf(error));
+  }
+};
+
+/** Parses a host name and converts it to lower case. Returns null for an empty string. */
+export const optionalDomain: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  if (typeof raw !== 'string' || !HOST_NAME.test(raw))
+    throw new NotAllowed('a host name, such as s3.example.com');
+  return raw.toLowerCase();
+};
+
+/** Returns a parser that accepts exactly these values, case-sensitively. */
+export const oneOf =
+  <const T extends string>(values: readonly T[]): Parser<T> =>
+  (raw) => {
+    const found = values.find((value) => value === raw);
+    if (found === undefined) throw new NotAllowed(`one of ${values.join(', ')}`);
+    return found;
+  };
+
+/** Parses on/off, true/false or 1/0. A command-line flag without a value arrives as `true`. */
+export const flag: Parser<boolean> = (raw) => {
+  if (['on', 'true', '1'].includes(String(raw))) return true;
+  if (['off', 'false', '0'].includes(String(raw))) return false;
+  throw new NotAllowed('on or off');
+};
+
+/** Returns a parser for integers from `min` to `max` inclusive, given as numbers (YAML) or as decimal strings. */
+export const integer =
+  (min: number, max: number): Parser<number> =>
+  (raw) => {
+    const value = typeof raw === 'string' && /^[0-9]{1,15}$/.test(raw) ? Number(raw) : raw;
+    if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max) {
+      throw new NotAllowed(`an integer from ${min} to ${max}`);
+    }
+    return value;
+  };
+
+/** Returns a parser for a size in bytes: an integer with an optional KiB, MiB, GiB or TiB suffix. */
+export const size =
+  (min: string, max: string): Parser<number> =>
+  (raw) => {
+    const bytes = toBytes(String(raw));
+    if (bytes === undefined || bytes < (toBytes(min) ?? 0) || bytes > (toBytes(max) ?? 0)) {
+      throw new NotAllowed(`a size from ${min} to ${max}, in bytes or with KiB, MiB, GiB or TiB`);
+    }
+    return bytes;
+  };
+
+function toBytes(raw: string): number | undefined {
+  const match = /^([0-9]{1,15}) ?(|KiB|MiB|GiB|TiB)$/.exec(raw);
+  return match ? Number(match[1]) * (UNITS[match[2] ?? ''] ?? Number.NaN) : undefined;
+}
+
+/** Parses `HOST:PORT` or `[IPV6]:PORT`. The returned host has no brackets. */
+export const listenAddress: Parser<ListenAddress> = (raw) => {
+  const allowed =
+    'HOST:PORT or [IPV6]:PORT with a port from 0 to 65535, such as 127.0.0.1:4566 or [::1]:4566';
+  const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):([0-9]{1,5})$/.exec(text(raw, allowed));
+  const [, v6, name = '', digits] = match ?? [];
+  const port = Number(digits);
+  const known = v6 === undefined ? HOST_NAME.test(name) : isIPv6(v6);
+  if (!match || !known || port > 65_535) throw new NotAllowed(allowed);
+  return { host: v6 ?? name, port };
+};
+
+/** Parses a /16 network within 127.0.0.0/8, and returns its first two octets. */
+export const loopbackNetwork: Parser<string> = (raw) => {
+  const second = /^127\.([0-9]{1,3})\.0\.0\/16$/.exec(String(raw))?.[1];
+  if (second === undefined || Number(second) > 255) throw new NotAllowed('127.0.0.0/16 to 127.255.0.0/16');
+  return `127.${Number(second)}`;
+};
+
+/** A YAML list, or a text with items separated by commas. */
+export function list(raw: unknown, allowed: string): readonly string[] {
+  if (raw === '') return [];
+  const items = typeof raw === 'string' ? raw.split(',').map((item) => item.trim()) : raw;
+  if (!Array.isArray(items)) throw new NotAllowed(allowed);
+  return items.map(String);
+}
+
+/** Validates a list of IP addresses and CIDR networks, and returns them as written. */
+export const networks: Parser<readonly string[]> = (raw) => {
+  const allowed =
+    'addresses and networks such as 10.0.0.7 or 10.0.0.0/8, as a YAML list or separated by commas';
+  const found = list(raw, allowed);
+  if (!found.every(isNetwork)) throw new NotAllowed(allowed);
+  return found;
+};
+
+/** Parses Region names from a YAML list or a comma-separated string. */
+export const regions: Parser<readonly Region[]> = (raw) => {
+  const allowed = 'Region names such as eu-central-1, as a YAML list or separated by commas';
+  return list(raw, allowed).map((name) => {
+    const region = parseRegion(name);
+    if (region === undefined) throw new NotAllowed(allowed);
+    return region;
+  });
+};
+
+/** Parses issuer URLs as in a token's `iss`. Signing keys are fetched from them, so only loopback may use HTTP. */
+export const issuers: Parser<readonly string[]> = (raw) => {
+  const allowed =
+    'issuers such as https://token.actions.githubusercontent.com, as a YAML list or separated by commas';
+  return list(raw, allowed).map((issuer) => {
+    const url = URL.parse(issuer);
+    const isSafe =
+      url?.protocol === 'https:' ||
+      (url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|\]$/g, '')));
+    if (!isSafe || /[?#@\s]/.test(issuer)) throw new NotAllowed(allowed);
+    return issuer;
+  });
+};
+
+/** Parses an HTTPS address without a path. An empty one is null. */
+export const httpsOrigin: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  const url = URL.parse(String(raw));
+  if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin;
+  throw new NotAllowed('an HTTPS address without a path, such as https://keys.example.com');
+};

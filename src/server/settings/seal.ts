@@ -1,0 +1,60 @@
+/** The settings of the seal: docs/operate/seals.md. */
+
+import { join } from 'node:path';
+import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
+import { optionalPath, type Parser, path } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+
+const optionalText: Parser<string | null> = (raw) => {
+  if (typeof raw !== 'string') throw new NotAllowed('text');
+  return raw === '' ? null : raw;
+};
+
+const optionalKeyUri: Parser<string | null> = (raw, folder) => {
+  const uri = optionalText(raw, folder);
+  if (uri !== null && parseKeyUri(uri) === undefined)
+    throw new NotAllowed('a URI such as pkcs11:token=LABEL?module-path=/path/module.so&pin-source=/path/pin');
+  return uri;
+};
+
+export const sealRows: readonly SettingRow[] = [
+  row('seal', {
+    takes: '<file>',
+    description: 'the file that unlocks the data; keep it on another disk than the data',
+    default: (data) => join(data, 'seal'),
+    defaultText: '<data>/seal',
+    parse: path,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('sealCommand', {
+    takes: '<command>',
+    description: 'a shell command that prints the key of the seal’s command slot',
+    default: '',
+    defaultText: 'none',
+    parse: optionalText,
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('sealPkcs11', {
+    takes: '<uri>',
+    description: 'the PKCS#11 URI of the device and key of the seal’s pkcs11 slot',
+    default: '',
+    defaultText: 'none',
+    parse: optionalKeyUri,
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('recoveryFolder', {
+    takes: '<folder>',
+    description: 'where `lockholm doctor` looks for the copy of the seal; its disk need not stay connected',
+    default: '',
+    defaultText: 'none',
+    parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
+  }),
+];

@@ -1,0 +1,125 @@
+/**
+ * Loads the settings of table.ts. A flag overrides a variable, which overrides the file, which overrides the default.
+ * The result is one frozen value of plain data, because the front gets it as JSON.
+ */
+
+import { isLoopback } from '../../base/net/loopback.ts';
+import { backupSettingProblems } from './backup.ts';
+import { consoleProblems, widestHost } from './console.ts';
+import { hsmHostProblems } from './hsm-hosts.ts';
+import { objectProblems } from './objects.ts';
+import { NotAllowed, SettingsError } from './problems.ts';
+import {
+  byDefault,
+  CONFIG_VARIABLE,
+  givenOutside,
+  readYaml,
+  refuseUnknownVariables,
+  type SettingInput,
+  type SettingSources,
+} from './sources.ts';
+import { nodesProblems, storeProblems } from './store.ts';
+import { settingRows } from './table.ts';
+import type { Settings } from './values.ts';
+import { volumeProblems } from './volumes.ts';
+import { xksProblems } from './xks.ts';
+
+export type { DeclaredFact } from './facts.ts';
+export type { ListenAddress } from './parsers.ts';
+export { SettingsError } from './problems.ts';
+export type { SettingRow } from './row.ts';
+export type { SettingSources } from './sources.ts';
+export type { Settings } from './values.ts';
+
+/** Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the problems. */
+export function loadSettings(sources: SettingSources): Settings {
+  const { flags, env, cwd } = sources;
+  const names = { env: settingRows.map((known) => known.env), keys: settingRows.map(({ key }) => key) };
+  refuseUnknownVariables(env, names);
+  const file = flags.config ?? env[CONFIG_VARIABLE];
+  const inFile =
+    file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
+  const values: Record<string, unknown> = {};
+  const problems: string[] = [];
+  for (const setting of settingRows) {
+    const inOne = inFile.get(setting.key);
+    const all = [...givenOutside(setting, sources), ...(inOne === undefined ? [] : [inOne])];
+    if (all.length === 0) all.push(byDefault(setting, values, cwd));
+    // The last one wins. Overridden values must be valid too, because they apply once the overriding one is removed.
+    for (const found of all.reverse()) {
+      try {
+        values[setting.name] = setting.parse(found.raw, found.folder);
+      } catch (error) {
+        if (!(error instanceof NotAllowed)) throw error;
+        const value = setting.isSecret ? 'the value' : shown(found.raw);
+        problems.push(`${found.place(error.path)}: ${value} is not allowed: ${error.message}`);
+      }
+    }
+  }
+  if ((values.tlsCert === null) !== (values.tlsKey === null))
+    problems.push('tls-cert and tls-key must be set together');
+  if (values.tls === 'auto' && values.tlsCert !== null)
+    problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
+  // `--store ''` overrides the database of the environment or the file, and so its password too.
+  if (flags.store === '') values.storePasswordFile = null;
+  problems.push(...storeProblems(values as unknown as Settings));
+  problems.push(...nodesProblems(values as unknown as Settings));
+  problems.push(...objectProblems(values as unknown as Settings));
+  problems.push(...backupSettingProblems(values as unknown as Settings));
+  if (problems.length > 0) throw new SettingsError(problems);
+  const dev = values.dev === true || values.devOpen === true;
+  // SDKs that get the endpoint http://localhost:4566 send requests to http://BUCKET.localhost:4566.
+  const s3Domain = values.s3Domain ?? (dev ? 'localhost' : null);
+  const settings = { ...values, dev, s3Domain } as unknown as Settings;
+  refuseOpenDev(settings);
+  problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
+  problems.push(...volumeProblems(settings));
+  if (problems.length > 0) throw new SettingsError(problems);
+  return freezeSettings(settings);
+}
+
+/** Restricts `--dev` to loopback unless `--dev-open` is set, because any client can read and destroy the data. */
+function refuseOpenDev(settings: Settings): void {
+  const host = widestHost(settings);
+  if (!settings.dev || settings.devOpen || isLoopback(host)) return;
+  throw new SettingsError([
+    `dev: with --dev everybody who can connect is the administrator, and other machines may reach ${host}: ` +
+      'listen on 127.0.0.1, or allow it with --dev-open, as for a container',
+  ]);
+}
+
+/** Returns the certificates, keys and passwords that the server reads from files of the operator, by their settings. */
+export const namedFilesByName = (settings: Settings) => ({
+  tlsCert: settings.tlsCert,
+  tlsKey: settings.tlsKey,
+  xksTlsCert: settings.xksTlsCert,
+  xksTlsKey: settings.xksTlsKey,
+  xksClientCa: settings.xksClientCa,
+  storePasswordFile: settings.storePasswordFile,
+  objectsCa: settings.objectsCa,
+  objectsCredentials: settings.objectsCredentials,
+  backupCa: settings.backupCa,
+  backupCredentials: settings.backupCredentials,
+  attestationRoots: settings.attestationRoots,
+});
+
+/** Returns the paths of `namedFilesByName` that are set. */
+export const namedFiles = (settings: Settings): readonly string[] =>
+  Object.values(namedFilesByName(settings)).filter((path) => path !== null);
+
+/** Deep-freezes the settings in place and returns them. */
+export function freezeSettings(settings: Settings): Settings {
+  const freeze = (value: unknown): void => {
+    if (typeof value !== 'object' || value === null) return;
+    Object.values(value).forEach(freeze);
+    Object.freeze(value);
+  };
+  freeze(settings);
+  return settings;
+}
+
+const SHOWN = 100;
+function shown(raw: unknown): string {
+  const text = JSON.stringify(raw) ?? 'nothing';
+  return text.length > SHOWN ? `${text.slice(0, SHOWN)}...` : text;
+}

@@ -1,0 +1,103 @@
+/**
+ * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They are one
+ * row. A start adds the values that it lacks, and a reload replaces them. A node with other values warns, and obeys the row.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Log } from '../../base/log.ts';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import type { JsonObject } from '../../base/text/json.ts';
+import { retryConflicts } from '../platform/database/conflict.ts';
+import type { FrontRows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
+import type { LiveSettings } from './live.ts';
+import { SHARED_SETTINGS_ROW as ROW, sharedSettingsTable as table } from './shared-row.ts';
+import { settingRows } from './table.ts';
+
+const shared = settingRows.filter(({ isShared }) => isShared);
+/** This setting names a file, so the row has its content. */
+const ROOTS = 'attestation-roots';
+
+export class SharedSettings {
+  readonly #live: LiveSettings;
+  readonly #rows: FrontRows;
+  readonly #ownRoots: string | null;
+  readonly #loads = new TaskQueue();
+  #stored: Stored<JsonObject> | undefined;
+  #atStart: JsonObject = {};
+
+  private constructor(live: LiveSettings, rows: FrontRows, ownRoots: string | undefined) {
+    this.#live = live;
+    this.#rows = rows;
+    this.#ownRoots = ownRoots ?? null;
+  }
+
+  /** Applies the row to `live` from now on. `roots` is the content of this node's file of attestation roots. */
+  static async open(live: LiveSettings, rows: FrontRows, roots: string | undefined, log: Log) {
+    const settings = new SharedSettings(live, rows, roots);
+    await settings.#write((stored) => ({ ...settings.#own(), ...stored }));
+    rows.watch(table, () => settings.load());
+    await settings.load();
+    settings.#atStart = settings.#stored?.value ?? {};
+    const names = settings.differing();
+    if (names.length > 0)
+      log.warn('settings are not applied, because the database has other values for all nodes', {
+        settings: names,
+        advice: 'to apply the values of this node to all, run lockholm admin reload here',
+      });
+    return settings;
+  }
+
+  /** The attestation roots of all nodes in PEM, or undefined for the default. */
+  get attestationRoots(): string | undefined {
+    return (this.#atStart[ROOTS] as string | null) ?? undefined;
+  }
+
+  /** A change that conflicts if a node has replaced the values since `load`. */
+  get unchanged(): RowsChange {
+    return this.#stored === undefined ? {} : table.expect(this.#stored);
+  }
+
+  /** Returns the names of the settings that this node was given otherwise, or that need its restart. */
+  differing(): readonly string[] {
+    const [own, all] = [this.#own(), this.#stored?.value ?? {}];
+    const differs = (values: JsonObject, key: string) =>
+      key in all && !isDeepStrictEqual(values[key], all[key]);
+    return shared
+      .filter(({ key, reloads }) => differs(own, key) || (!reloads && differs(this.#atStart, key)))
+      .map(({ key }) => key);
+  }
+
+  /** Makes the values of this node those of all. */
+  async publish(): Promise<void> {
+    // A node of a later release may have added settings.
+    await this.#write((stored) => ({ ...stored, ...this.#own() }));
+    await this.load();
+  }
+
+  load(): Promise<void> {
+    return this.#loads.run(async () => {
+      const [stored] = await this.#rows.getTogether([[table, ROW]]);
+      if (stored === undefined) return;
+      this.#stored = stored;
+      const known = shared.filter(({ key }) => key !== ROOTS && key in stored.value);
+      this.#live.share(Object.fromEntries(known.map(({ key, name }) => [name, stored.value[key]])));
+    });
+  }
+
+  #write(merge: (stored: JsonObject | undefined) => JsonObject): Promise<void> {
+    return retryConflicts(async () => {
+      const [stored] = await this.#rows.getTogether([[table, ROW]]);
+      const values = merge(stored?.value);
+      if (!isDeepStrictEqual(values, stored?.value))
+        await this.#rows.commit(table.upsert(ROW, stored, values));
+    });
+  }
+
+  #own(): JsonObject {
+    // A node that lacks the size of the database must not take it from the others.
+    const own = { ...this.#live.own, storeSize: this.#live.own.storeSize || undefined };
+    const values = shared.map(({ key, name }) => [key, key === ROOTS ? this.#ownRoots : own[name]]);
+    // The row has no undefined members, and equal values must compare as equal.
+    return JSON.parse(JSON.stringify(Object.fromEntries(values)));
+  }
+}

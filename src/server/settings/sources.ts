@@ -1,0 +1,129 @@
+/** The sources of settings: flags, environment variables, a YAML file. Unknown names are refused. */
+import { readFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, parseDocument } from 'yaml';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { hsmVariables } from './hsm-variables.ts';
+import { SettingsError } from './problems.ts';
+import type { SettingRow } from './row.ts';
+
+export interface SettingInput {
+  readonly raw: unknown;
+  /** The base of a relative path in the value. */
+  readonly folder: string;
+  /** For messages: `--listen`, `LOCKHOLM_LISTEN`, `lockholm.yaml:3: listen`. */
+  place(path: readonly (string | number)[]): string;
+}
+
+export interface Names {
+  readonly env: readonly string[];
+  readonly keys: readonly string[];
+}
+
+export const CONFIG_VARIABLE = 'LOCKHOLM_CONFIG';
+/** Variables that are not settings. */
+const others = [CONFIG_VARIABLE, 'LOCKHOLM_DEBUG', ...hsmVariables];
+
+/** Wraps the value of a flag, variable or default. `place` names its source in error messages. */
+export function settingInput(raw: string, place: string, folder: string): SettingInput {
+  return {
+    raw,
+    folder,
+    place: ([first]) => (first === undefined ? place : `${place}, item ${Number(first) + 1}`),
+  };
+}
+
+/** Throws SettingsError for unknown LOCKHOLM_* variables, so that a typo is not silently ignored. */
+export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: Names): void {
+  const known = [...names.env, ...others];
+  const problems = Object.keys(env)
+    .filter((name) => name.startsWith('LOCKHOLM_') && !known.includes(name))
+    .map((name) => `environment: ${name} is not a setting of Lockholm${didYouMean(name, known)}`);
+  if (problems.length > 0) throw new SettingsError(problems);
+}
+
+/** Returns a YAML file's values by key. Throws SettingsError if it is unreadable, malformed or has unknown keys. */
+export function readYaml(
+  file: string,
+  cwd: string,
+  names: Names,
+  folder?: string,
+): ReadonlyMap<string, SettingInput> {
+  const path = resolve(cwd, file);
+  const lines = new LineCounter();
+  const document = parseDocument(readText(path), { lineCounter: lines, prettyErrors: false });
+  const at = (offset: number) => `${file}:${lines.linePos(offset).line}`;
+  const wrong = [...document.errors, ...document.warnings];
+  if (wrong.length > 0) throw new SettingsError(wrong.map(({ pos, message }) => `${at(pos[0])}: ${message}`));
+  const found = new Map<string, SettingInput>();
+  if (document.contents === null) return found;
+  if (!isMap(document.contents))
+    throw new SettingsError([`${file}:1: settings are a map of names and values`]);
+  const problems: string[] = [];
+  for (const { key, value } of document.contents.items) {
+    const name = isScalar(key) ? String(key.value) : '';
+    const place = at(key.range?.[0] ?? 0);
+    if (!names.keys.includes(name)) {
+      problems.push(
+        `${place}: ${JSON.stringify(name)} is not a setting of Lockholm${didYouMean(name, names.keys)}`,
+      );
+      continue;
+    }
+    found.set(name, {
+      raw: value?.toJS(document),
+      folder: folder ?? dirname(path),
+      place: (inner) => `${inner.length === 0 ? place : at(offsetOf(document, [name, ...inner]))}: ${name}`,
+    });
+  }
+  if (problems.length > 0) throw new SettingsError(problems);
+  return found;
+}
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw new SettingsError([`${path}: the settings file cannot be read: ${(error as Error).message}`]);
+  }
+}
+
+/** The offset of the innermost part of the value that the path leads to. */
+function offsetOf(document: Document<ParsedNode>, path: readonly (string | number)[]): number {
+  for (let length = path.length; length > 0; length--) {
+    const node = document.getIn(path.slice(0, length), true);
+    if (isNode(node) && node.range) return node.range[0];
+  }
+  return 0;
+}
+
+export interface SettingSources {
+  /** Keyed by the name of the setting, as commander returns them. `config` names the YAML file. */
+  readonly flags: Readonly<Record<string, string | undefined>>;
+  readonly env: Readonly<NodeJS.ProcessEnv>;
+  readonly cwd: string;
+  /** The base of relative paths in a copy of the file. Default: the folder that the file is in. */
+  readonly configFolder?: string;
+}
+
+/** The flag comes first, because it overrides the variable. */
+export function givenOutside(
+  setting: SettingRow,
+  { flags, env, cwd }: SettingSources,
+): readonly SettingInput[] {
+  const [flag, variable] = [flags[setting.name], env[setting.env]];
+  return [
+    ...(flag === undefined ? [] : [settingInput(flag, `--${setting.key}`, cwd)]),
+    ...(variable === undefined ? [] : [settingInput(variable, setting.env, cwd)]),
+  ];
+}
+
+export function byDefault(
+  setting: SettingRow,
+  before: Readonly<Record<string, unknown>>,
+  cwd: string,
+): SettingInput {
+  // An invalid data folder is reported once, and not for each default that depends on it.
+  const raw =
+    typeof setting.default === 'string' ? setting.default : setting.default(String(before.data ?? cwd));
+  return settingInput(raw, `default of ${setting.key}`, cwd);
+}

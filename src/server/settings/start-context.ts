@@ -1,0 +1,17 @@
+/** The front gives these values to every step of its start. */
+
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { LiveSettings } from './live.ts';
+import type { Settings } from './settings.ts';
+
+export interface StartContext {
+  /** The settings at the start of the front. */
+  readonly settings: Settings;
+  /** For settings that can be reloaded. */
+  readonly live: LiveSettings;
+  readonly log: Log;
+  readonly clock: Clock;
+  /** Closes everything that was opened, in reverse order, if a later step fails or the front stops. */
+  readonly closing: AsyncDisposableStack;
+}

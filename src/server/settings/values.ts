@@ -1,0 +1,108 @@
+/** The type of the parsed settings. table.ts defines their names, sources and defaults. */
+
+import type { Level } from '../../base/log.ts';
+import type { Witness } from '../platform/audit/log-tree.ts';
+import type { ServiceSettings } from '../platform/service/platform.ts';
+import type { DeclaredFact } from './facts.ts';
+import type { ListenAddress } from './parsers.ts';
+
+export interface Settings extends ServiceSettings {
+  /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
+  readonly store: string | null;
+  readonly storePasswordFile: string | null;
+  /** The bytes that the database has room for; 0 if that is not known. */
+  readonly storeSize: number;
+  /** The number of nodes that this `lockholm serve` runs. */
+  readonly nodes: number;
+  readonly listen: ListenAddress;
+  /** An origin. Null: derived from `listen`. */
+  readonly publicUrl: string | null;
+  /** The address of metrics and probes; null if they are off. */
+  readonly adminListen: ListenAddress | null;
+  /** Null: the default address, if it is free. */
+  readonly consoleListen: ListenAddress | 'off' | null;
+  /** An origin. Null: that of `consoleListen`. */
+  readonly consoleUrl: string | null;
+  readonly consoleOidcIssuer: string | null;
+  readonly consoleOidcClient: string | null;
+  readonly consoleOidcRole: string | null;
+  /** Null: no XKS proxy is served. */
+  readonly xksListen: ListenAddress | null;
+  /** An origin. Null: that of `xksListen`. */
+  readonly xksUrl: string | null;
+  /** Absolute paths of PEM files; both or neither. Null: the certificate of the API. */
+  readonly xksTlsCert: string | null;
+  readonly xksTlsKey: string | null;
+  /** Both or neither. */
+  readonly xksClientCa: string | null;
+  readonly xksClientName: string | null;
+  /** Null: derived from `listen`. */
+  readonly volumeListen: ListenAddress | null;
+  /** The address of `lockholm volume host`, and the absolute path of a copy of its pre-shared key. */
+  readonly volumeHost: ListenAddress | null;
+  readonly volumeHostKey: string;
+  /** Like `dev`, but also allows listening on addresses that other machines can reach. */
+  readonly devOpen: boolean;
+  /** Absolute path of an init file, or of a folder of them. */
+  readonly init: string | null;
+  /** Absolute path or `s3://` URL of the backup repository. See BucketSettings for the next four. */
+  readonly backup: string | null;
+  readonly backupEndpoint: string | null;
+  readonly backupRegion: string;
+  readonly backupCa: string | null;
+  readonly backupCredentials: string | null;
+  readonly backupDays: number;
+  /** Absolute path of the only folder below which lone snapshots are written. */
+  readonly loneSnapshots: string | null;
+  /** Absolute path of certificates in PEM; null: AWS's. */
+  readonly attestationRoots: string | null;
+  /** Whether new key material is created while it cannot be backed up. */
+  readonly backupOutage: 'refuse' | 'continue';
+  /** These two are in seconds. */
+  readonly backupStopTimeout: number;
+  readonly backupVolumeInterval: number;
+  readonly tlsKey: string | null;
+  /** Absolute path of the seal. */
+  readonly seal: string;
+  /** A line for `/bin/sh`. */
+  readonly sealCommand: string | null;
+  /** A PKCS#11 URI. */
+  readonly sealPkcs11: string | null;
+  /** Absolute path of the folder with the seal's copy. The server never opens it. */
+  readonly recoveryFolder: string | null;
+  readonly logLevel: Level;
+  /** Bytes. */
+  readonly journalSegmentSize: number;
+  /** Bytes a day, for each budget of an account (server/platform/api/journal-budget.ts). */
+  readonly journalBudget: number;
+  /** 0: events are kept for ever. */
+  readonly journalRetentionDays: number;
+  readonly witnesses: readonly Witness[];
+  /** 0: the domain key is only rotated manually. */
+  readonly domainKeyRotationDays: number;
+  readonly jsonValues: number;
+  /** Seconds. */
+  readonly drainTimeout: number;
+  readonly maxConnections: number;
+  readonly maxConnectionsPerAddress: number;
+  /** The addresses and networks of proxies whose forwarding headers are trusted. */
+  readonly trustedProxies: readonly string[];
+  /** The address of `lockholm hsm host`; null if the HSMs are on this machine. */
+  readonly hsmHost: ListenAddress | null;
+  /** Absolute path of a copy of the host's pre-shared key. */
+  readonly hsmHostKey: string;
+  readonly hsmHosts: readonly HsmHostSetting[];
+  readonly facts: readonly DeclaredFact[];
+}
+
+export interface HsmHostSetting {
+  readonly address: ListenAddress;
+  /** Absolute path of a copy of the host's pre-shared key. */
+  readonly key: string;
+  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  readonly zones?: readonly string[];
+  /** The only account that may use it. */
+  readonly account?: string;
+  /** The address at which other hosts reach it. Default: `address`. */
+  readonly peerAddress?: ListenAddress;
+}

@@ -1,0 +1,35 @@
+/** The witnesses of a server without custodians: docs/operate/verify-log.md. */
+import { messageOf } from '../../base/errors.ts';
+import type { Witness } from '../platform/audit/log-tree.ts';
+import { checkWitnesses } from '../platform/audit/log-tree.ts';
+import { list, type Parser } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row } from './row.ts';
+
+const ALLOWED =
+  'for each witness its verifier key, a space and its URL, as a YAML list or separated by commas';
+
+const witnesses: Parser<readonly Witness[]> = (raw) => {
+  const all = list(raw, ALLOWED).map((item) => {
+    const [key = '', url, ...more] = item.split(' ');
+    if (url === undefined || more.length > 0) throw new NotAllowed(ALLOWED);
+    return { key, url };
+  });
+  try {
+    checkWitnesses(all);
+  } catch (error) {
+    throw new NotAllowed(messageOf(error));
+  }
+  return all;
+};
+
+export const witnessesRow = row('witnesses', {
+  takes: '<list>',
+  description: 'witnesses that cosign checkpoints, each as `KEY URL`: docs/operate/verify-log.md',
+  default: '',
+  defaultText: 'none',
+  parse: witnesses,
+  reloads: true,
+  needsApproval: false,
+  isShared: true,
+});

@@ -1,0 +1,60 @@
+/** The file of the setting `xks-allow-list`: docs/use/external-key-store.md. */
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { parse } from 'yaml';
+import { messageOf } from '../../base/errors.ts';
+import { certificatesIn } from '../../base/files/trust/validity.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
+import type { AllowedProxy } from '../platform/service/platform.ts';
+import { integer, networks, optionalPath, type Parser, path } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+
+const KEYS = ['networks', 'port', 'ca', 'timeout-ms'];
+
+/** Reads the file, and the certificates that it names. */
+export const xksAllowList: Parser<readonly AllowedProxy[]> = (raw, folder) => {
+  const file = optionalPath(raw, folder);
+  if (file === null) return [];
+  try {
+    const all = parse(readFileSync(file, 'utf8'), { schema: 'failsafe', prettyErrors: false }) ?? {};
+    return Object.entries(requireMap(all, 'the file')).map(([host, entry]) =>
+      parseEntry(host, requireMap(entry, host), dirname(file)),
+    );
+  } catch (error) {
+    throw new NotAllowed(messageOf(error));
+  }
+};
+
+function requireMap(value: unknown, what: string): Readonly<Record<string, unknown>> {
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
+  throw new Error(`${what} must be a map`);
+}
+
+function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, folder: string): AllowedProxy {
+  if (!/^[a-z0-9.-]+$/.test(host))
+    throw new Error(`${host} must be a host in lower case, without scheme and port`);
+  const unknown = Object.keys(entry).find((key) => !KEYS.includes(key));
+  if (unknown !== undefined)
+    throw new Error(`${host} has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
+  const member = <T>(key: string, parser: Parser<T>): T | undefined => {
+    try {
+      return entry[key] === undefined ? undefined : parser(entry[key], folder);
+    } catch (error) {
+      throw new Error(`${key} of ${host}: ${messageOf(error)}`);
+    }
+  };
+  return {
+    host,
+    networks: member('networks', networks) ?? [],
+    port: member('port', integer(1, 65_535)),
+    ca: member('ca', certificates),
+    timeoutMs: member('timeout-ms', integer(1, 60_000)),
+  };
+}
+
+const certificates: Parser<string> = (raw, folder) => {
+  const pem = readFileSync(path(raw, folder), 'utf8');
+  // Node ignores a `ca` that it cannot parse.
+  if (certificatesIn(pem).length === 0) throw new Error('a file of certificates in PEM');
+  return pem;
+};

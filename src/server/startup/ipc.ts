@@ -1,0 +1,154 @@
+/** The messages between supervisor and front over IPC. */
+
+import type { Socket } from 'node:net';
+import type { JsonObject } from '../../base/text/json.ts';
+import { type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
+import type { SealRequest } from '../../keys/seal/state.ts';
+import type { DrillCounts } from '../backup/drill-record.ts';
+import type { SealAnswer } from '../seal/client.ts';
+import type { Reloaded } from '../settings/live.ts';
+
+export { exitWithParent } from '../../base/wire/parent.ts';
+export { FATAL_EXIT } from '../../keys/engine/protocol/ipc.ts';
+
+/** With this argument, the front listens nowhere. It reads all its data, and sends `drill`. */
+export const DRILL_ARGUMENT = 'drill';
+
+/**
+ * Messages to the front. A new socket replaces any older one to the same process.
+ * - `settings`: always the first message. `wasReady` is true if an earlier front of this server has served clients.
+ * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
+ * - `silent`: whether the engine has stopped answering.
+ * - `hsm-host`, `volume-host`: carries a socket to that host.
+ * - `reloaded`: the result of reloading the settings.
+ * - `seal`: the answer to the front's call with this id.
+ * - `ping`: answer with `pong` immediately.
+ * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another front will follow.
+ */
+export type ToFront =
+  | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
+  | { readonly type: 'engine'; readonly lane: Lane; readonly restarts: number }
+  | { readonly type: 'silent'; readonly lane: Lane; readonly silent: boolean }
+  | { readonly type: 'hsm-host' }
+  | { readonly type: 'volume-host' }
+  | { readonly type: 'reloaded'; readonly reloaded: Reloaded }
+  | { readonly type: 'seal'; readonly id: number; readonly answer: SealAnswer }
+  | { readonly type: 'ping' }
+  | { readonly type: 'drain'; readonly isStop: boolean };
+
+/**
+ * Messages to the supervisor.
+ * - `pair-lost`: the socket to that engine has closed; requests a new one.
+ * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the host.
+ * - `reload`: reload the settings, and answer with `reloaded`.
+ * - `seal`: a call about the seal.
+ * - `ready`: clients can connect to `endpoint`.
+ * - `drill`: what the front of a drill has read so far.
+ * - `refused`: the front cannot start until the operator fixes the problem in `message`.
+ * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if it is not.
+ */
+export type FromFront =
+  | { readonly type: 'pair-lost'; readonly lane: Lane }
+  | { readonly type: 'hsm-host-wanted' }
+  | { readonly type: 'volume-host-wanted' }
+  | { readonly type: 'reload' }
+  | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
+  | { readonly type: 'pong' }
+  | ({ readonly type: 'ready' } & Addresses)
+  | { readonly type: 'drill'; readonly counts: DrillCounts; readonly isComplete: boolean }
+  | { readonly type: 'refused'; readonly message: string }
+  | { readonly type: 'stopped'; readonly problem: string };
+
+/** The URLs of the API, and of the console if that is served. */
+export interface Addresses {
+  readonly endpoint: string;
+  readonly consoleUrl?: string | undefined;
+}
+
+export interface FrontChannel {
+  /** The socket is paused. */
+  engine(lane: Lane, socket: Socket, restarts: number): void;
+  silent(lane: Lane, silent: boolean): void;
+  /** The socket is paused. */
+  hsmHost(socket: Socket): void;
+  volumeHost(socket: Socket): void;
+  reloaded(reloaded: Reloaded): void;
+  seal(id: number, answer: SealAnswer): void;
+  drain(isStop: boolean): void;
+}
+
+/** Handles the messages of the supervisor. MUST be called once, before the first await of the front's main module. */
+export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
+  const settings = Promise.withResolvers<JsonObject>();
+  let wasReady = false;
+  process.on('message', (message: ToFront, socket: unknown) => {
+    if (message.type === 'settings') {
+      wasReady = message.wasReady;
+      settings.resolve(message.settings);
+    } else if (message.type === 'ping') send({ type: 'pong' });
+    else if (message.type === 'drain') channel.drain(message.isStop);
+    else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
+    else if (message.type === 'seal') channel.seal(message.id, message.answer);
+    else if (message.type === 'silent') channel.silent(message.lane, message.silent);
+    else if (socket === undefined) return;
+    else if (message.type === 'hsm-host') channel.hsmHost(socket as Socket);
+    else if (message.type === 'volume-host') channel.volumeHost(socket as Socket);
+    else channel.engine(message.lane, socket as Socket, message.restarts);
+  });
+  const send = (message: FromFront, done: () => void = () => undefined): void => {
+    // Sending fails if the supervisor has ended; this process then ends too (exitWithParent).
+    process.send?.(message, undefined, undefined, done);
+  };
+  return {
+    settings: settings.promise,
+    wasReady: () => wasReady,
+    pairLost: (lane) => send({ type: 'pair-lost', lane }),
+    hsmHostWanted: () => send({ type: 'hsm-host-wanted' }),
+    volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
+    reload: () => send({ type: 'reload' }),
+    seal: (id, request) => send({ type: 'seal', id, request }),
+    ready: (addresses) => send({ type: 'ready', ...addresses }),
+    drill: (counts, isComplete) => send({ type: 'drill', counts, isComplete }),
+    refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
+    stopped: (problem = '') => new Promise((resolve) => send({ type: 'stopped', problem }, resolve)),
+  };
+}
+
+export interface SupervisorChannel {
+  readonly settings: Promise<JsonObject>;
+  /** Whether an earlier front has served clients. It is known once the settings are. */
+  wasReady(): boolean;
+  pairLost(lane: Lane): void;
+  hsmHostWanted(): void;
+  volumeHostWanted(): void;
+  /** Requests a reload. Its result is passed to `reloaded`. */
+  reload(): void;
+  seal(id: number, request: SealRequest): void;
+  ready(addresses: Addresses): void;
+  drill(counts: DrillCounts, isComplete: boolean): void;
+  /** Resolves when it is sent. */
+  refused(message: string): Promise<void>;
+  /** Resolves when it is sent. */
+  stopped(problem: string | undefined): Promise<void>;
+}
+
+/** Whether an IPC message has a known type and the fields that its type requires. */
+export function isFromFront(message: unknown): message is FromFront {
+  const {
+    type,
+    lane,
+    endpoint,
+    message: text,
+    problem,
+    request,
+    counts,
+  } = Object(message) as Record<string, unknown>;
+  if (type === 'ready') return typeof endpoint === 'string';
+  if (type === 'seal') return request instanceof Object;
+  if (type === 'drill') return counts instanceof Object;
+  if (type === 'stopped') return typeof problem === 'string';
+  if (type === 'refused') return typeof text === 'string';
+  if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')
+    return true;
+  return type === 'pair-lost' && lanes.some((name) => name === lane);
+}

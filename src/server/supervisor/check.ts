@@ -1,0 +1,45 @@
+/** `lockholm serve --check`: reads the files that the settings name. It changes nothing, and so can run beside the server. */
+
+import { spawnSync } from 'node:child_process';
+import { accessSync, constants, statSync } from 'node:fs';
+import { messageOf } from '../../base/errors.ts';
+import { quoteForShell } from '../../base/text/printable.ts';
+import { checkServerFiles } from '../operator/tls/tls.ts';
+import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
+import { namedFiles, type Settings } from '../settings/settings.ts';
+import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
+
+/** Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no port. */
+export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
+  const { data, store } = settings;
+  const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
+  const checks: readonly (() => unknown)[] = [
+    () => checkEveryStart(settings),
+    () => store === null && requireWholeFolder(data),
+    () => checkSeal(settings),
+    () => checkServerFiles(settings),
+    () => checkRepository(settings),
+    ...files.map((path) => () => requireReadable(path, data)),
+  ];
+  const results = await Promise.allSettled(checks.map(async (check) => check()));
+  return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/** The option `uid` of `spawnSync` would drop the user's other groups, such as ssl-cert. A user without a name has none. */
+const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
+try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }
+process.setgid(+gid);
+process.setuid(+uid);
+fs.accessSync(path, fs.constants.R_OK);`;
+
+/** Root can read every file, so it also tries as the server's user, who owns the data folder. */
+function requireReadable(path: string, data: string): void {
+  accessSync(path, constants.R_OK);
+  const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
+  if (owner === undefined || owner.uid === 0) return;
+  const { uid, gid } = owner;
+  if (spawnSync(process.execPath, ['--eval', READ_AS_USER, `${uid}`, `${gid}`, path]).status === 0) return;
+  throw new Error(
+    `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
+  );
+}

@@ -1,0 +1,216 @@
+/** Runs the two engines, and connects them to each other and to the front by socket pairs. */
+import type { ChildProcess } from 'node:child_process';
+import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
+import { type BackoffOptions, defaultBackoff } from '../../base/processes/backoff.ts';
+import { Child, type ChildPlan } from '../../base/processes/child.ts';
+import { killHung, type Liveness, type LivenessTimes } from '../../base/processes/liveness.ts';
+import { engineFlags, startSandboxed } from '../../base/processes/sandbox.ts';
+import { makePair } from '../../base/processes/socket-pair.ts';
+import { programFile } from '../../base/program-file.ts';
+import type { Log } from '../../base/wire/process-log.ts';
+import {
+  FATAL_EXIT,
+  type FromEngine,
+  type Lane,
+  lanes,
+  type ToEngine,
+} from '../../keys/engine/protocol/ipc.ts';
+import type { SealKeys } from '../../keys/seal/file/document.ts';
+import { encodeRootKeys } from '../../keys/seal/file/root-keys.ts';
+
+export interface EnginesOptions {
+  /** Opens the seal. If it throws, the server ends. */
+  openSeal(): SealKeys;
+  /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
+  readonly isRotating?: boolean;
+  /** Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far. */
+  onPair(lane: Lane, socket: Socket, restarts: number): void;
+  /** Called when an engine stops answering health checks, and when it resumes. */
+  onSilent?(lane: Lane, silent: boolean): void;
+  /** An engine cannot run, or its seal was refused. */
+  onFatal(message: string): void;
+  readonly log: Log;
+  readonly backoff?: BackoffOptions;
+  readonly liveness?: LivenessTimes;
+}
+
+interface EngineProcess {
+  readonly child: Child;
+  readonly liveness: Liveness;
+  starts: number;
+  ready: boolean;
+  wasReady: boolean;
+  holdsRoot: boolean;
+  /** A pair with the front is being made. */
+  pairing: boolean;
+}
+
+const MAIN = programFile('keys/engine/main');
+const SEAL_FD = 3;
+const GRACE_MS = 1_000;
+
+/**
+ * Supervises both engines. At startup the slow engine gets the seal. After that a running engine unseals the other one,
+ * and the seal is reopened only if neither has the root key.
+ */
+export class Engines {
+  readonly #options: EnginesOptions;
+  readonly #engines: Readonly<Record<Lane, EngineProcess>>;
+  #peering = false;
+  #stopping = false;
+
+  private constructor(options: EnginesOptions) {
+    this.#options = options;
+    this.#engines = { fast: this.#engine('fast'), slow: this.#engine('slow') };
+  }
+
+  /** Starts both engines. If `openSeal` throws, the error propagates and nothing is started. */
+  static start(options: EnginesOptions): Engines {
+    const engines = new Engines(options);
+    engines.#engines.slow.child.start();
+    engines.#engines.fast.child.start();
+    return engines;
+  }
+
+  /** Creates a new socket pair between the front and the engine, unless one is already pending. */
+  requestPair(lane: Lane): void {
+    void this.#pairWithFront(lane);
+  }
+
+  pid(lane: Lane): number | undefined {
+    return this.#engines[lane].child.pid;
+  }
+
+  /** Resolves when the present engine has ended. */
+  gone(lane: Lane): Promise<void> {
+    return this.#engines[lane].child.gone();
+  }
+
+  /** Stops the engines, and kills them after `graceMs`. */
+  async stop(graceMs = GRACE_MS): Promise<void> {
+    this.#stopping = true;
+    for (const lane of lanes) this.#engines[lane].liveness.stop();
+    await Promise.all(lanes.map((lane) => this.#engines[lane].child.stop(graceMs)));
+  }
+
+  /** If `stop` is in progress, kills the engines without waiting for the grace period. */
+  stopNow(): void {
+    if (this.#stopping) for (const lane of lanes) this.#engines[lane].child.kill();
+  }
+
+  #engine(lane: Lane): EngineProcess {
+    const plan: ChildPlan = {
+      name: `engine-${lane}`,
+      spawn: () => this.#spawn(lane),
+      failed: (error) => this.#options.onFatal(error.message),
+      message: (message) => this.#receive(lane, message as FromEngine),
+      ended: (code) => this.#ended(lane, code),
+      wasReady: () => this.#engines[lane].wasReady,
+    };
+    const child = new Child(plan, this.#options.backoff ?? defaultBackoff, this.#options.log);
+    const liveness = this.#liveness(plan.name, lane, child);
+    return { child, liveness, starts: 0, ready: false, wasReady: false, holdsRoot: false, pairing: false };
+  }
+
+  #liveness(name: string, lane: Lane, child: Child): Liveness {
+    const { log, liveness, onSilent } = this.#options;
+    const ask = () => this.#send(lane, { type: 'ping' });
+    const silent = (isSilent: boolean) => onSilent?.(lane, isSilent);
+    return killHung(name, child, { log, ask, silent }, liveness);
+  }
+
+  #spawn(lane: Lane): ChildProcess {
+    const engine = this.#engines[lane];
+    engine.starts += 1;
+    const started = this.#spawnProcess(lane);
+    engine.liveness.watch();
+    return started;
+  }
+
+  #spawnProcess(lane: Lane): ChildProcess {
+    const needsSeal = lane === 'slow' && !this.#engines.fast.holdsRoot;
+    return needsSeal || this.#options.isRotating
+      ? startEngine(lane, this.#options.openSeal())
+      : startEngine(lane);
+  }
+
+  #receive(lane: Lane, message: FromEngine): void {
+    const engine = this.#engines[lane];
+    if (message.type === 'pong') engine.liveness.answered();
+    if (message.type === 'root-held') engine.holdsRoot = true;
+    if (message.type === 'peer-lost') void this.#pairEngines();
+    if (message.type !== 'ready') return;
+    engine.ready = true;
+    engine.wasReady = true;
+    void this.#pairEngines();
+    void this.#pairWithFront(lane);
+  }
+
+  #ended(lane: Lane, code: number | null): boolean {
+    const engine = this.#engines[lane];
+    engine.ready = false;
+    engine.holdsRoot = false;
+    engine.liveness.stop();
+    if (this.#stopping) return false;
+    if (code === FATAL_EXIT) {
+      this.#options.onFatal(`the ${lane} engine exited with a fatal error`);
+      return false;
+    }
+    if (lane === 'fast') this.#freeStrandedSlowLane();
+    return true;
+  }
+
+  /** The slow engine may be waiting for the root key of a fast one that just ended: restart it with the seal. */
+  #freeStrandedSlowLane(): void {
+    const { slow } = this.#engines;
+    if (!slow.holdsRoot) slow.child.kill();
+  }
+
+  async #pairEngines(): Promise<void> {
+    const { fast, slow } = this.#engines;
+    if (this.#peering || this.#stopping || !fast.ready || !slow.ready) return;
+    this.#peering = true;
+    const pair = await this.#makePair();
+    this.#peering = false;
+    if (pair === undefined) return;
+    this.#send('fast', { type: 'peer' }, pair[0]);
+    this.#send('slow', { type: 'peer' }, pair[1]);
+  }
+
+  async #pairWithFront(lane: Lane): Promise<void> {
+    const engine = this.#engines[lane];
+    if (engine.pairing || this.#stopping || !engine.ready) return;
+    engine.pairing = true;
+    const pair = await this.#makePair();
+    engine.pairing = false;
+    if (pair === undefined) return;
+    this.#send(lane, { type: 'front' }, pair[1]);
+    this.#options.onPair(lane, pair[0], engine.starts - 1);
+  }
+
+  async #makePair(): Promise<readonly [Socket, Socket] | undefined> {
+    try {
+      return await makePair();
+    } catch (error) {
+      this.#options.onFatal(`a pair of sockets cannot be created: ${(error as Error).message}`);
+      return undefined;
+    }
+  }
+
+  #send(lane: Lane, message: ToEngine, socket?: Socket): void {
+    this.#engines[lane].child.send(message, socket);
+  }
+}
+
+function startEngine(lane: Lane, seal?: SealKeys): ChildProcess {
+  const arguments_ = seal === undefined ? [lane] : [lane, String(SEAL_FD)];
+  const stdio = ['ignore', 'ignore', 'inherit', seal ? 'pipe' : 'ignore', 'ipc'] as const;
+  const engine = startSandboxed(engineFlags(), [MAIN, ...arguments_], [...stdio]);
+  if (seal === undefined) return engine;
+  const keys = encodeRootKeys(seal);
+  // A write fails if the engine has ended, which its exit reports.
+  const pipe = engine.stdio?.[SEAL_FD] as Writable | undefined;
+  pipe?.on('error', () => undefined).end(keys, () => keys.fill(0));
+  return engine;
+}

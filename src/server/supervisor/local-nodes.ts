@@ -1,0 +1,74 @@
+/**
+ * `--nodes`: several nodes in one `lockholm serve`. Each has its own supervisor, front and engines. They share the open
+ * seal, and the kernel spreads connections over them (SO_REUSEPORT).
+ */
+import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import { openDataFolder } from '../../base/files/data-folder.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import { CONSOLE_ADDRESS } from '../settings/console.ts';
+import type { ListenAddress, Settings } from '../settings/settings.ts';
+import { explainListenError, type ListenError, listenOn } from '../startup/endpoint.ts';
+import { listenOnce } from './preflight.ts';
+import { type Supervisor, type SupervisorOptions, startSupervisor } from './supervisor.ts';
+
+/** The settings in which a node differs from what the operator gave. */
+export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;
+
+/** Returns the place of each node. The first has the data folder itself, so commands reach it. Rejects with ListenError. */
+export async function placeNodes(settings: Settings, data: string): Promise<readonly NodePlace[]> {
+  const { nodes, listen, xksListen, adminListen } = settings;
+  if (nodes === 1) return [{ data }];
+  const shared = {
+    listen: await share(listen, '--listen'),
+    xksListen: xksListen && (await share(xksListen, '--xks-listen')),
+    consoleListen: await shareConsole(settings),
+  };
+  return Array.fromAsync({ length: nodes }, async (_, index) => ({
+    ...shared,
+    data: index === 0 ? data : (await openDataFolder(join(data, 'nodes', `${index + 1}`))).path,
+    // A scrape or a probe must always reach the same node.
+    adminListen: adminListen && { ...adminListen, port: adminListen.port && adminListen.port + index },
+  }));
+}
+
+/** Binds the address exclusively once, or the nodes could share it with those of another server. Resolves port 0. */
+async function share(address: ListenAddress, flag: string): Promise<ListenAddress> {
+  const port = await explainListenError(address, listenOn(address, listenOnce), flag);
+  return { ...address, port, reusePort: true };
+}
+
+async function shareConsole({ consoleListen, listen }: Settings): Promise<ListenAddress | 'off'> {
+  if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return 'off';
+  return share(consoleListen ?? CONSOLE_ADDRESS, '--console-listen').catch((error: ListenError) => {
+    if (consoleListen !== null) throw error;
+    createLog('supervisor')('console-not-served', { reason: error.message });
+    return 'off';
+  });
+}
+
+/** Starts a supervisor for each node. All reload together, and all stop if one has a fatal error. */
+export function superviseNodes(nodes: readonly SupervisorOptions[]): Pick<Supervisor, 'stop' | 'stopped'> {
+  // Each supervisor listens for signals.
+  setMaxListeners(process.getMaxListeners() + nodes.length, process);
+  const all: readonly Supervisor[] = nodes.map((node) =>
+    startSupervisor({
+      ...node,
+      isSealShared: nodes.length > 1,
+      onReloadWanted() {
+        for (const each of all) each.reload();
+      },
+      onFatal(message) {
+        node.onFatal?.(message);
+        queueMicrotask(stop);
+      },
+    }),
+  );
+  function stop(): void {
+    for (const each of all) if (!each.isStopping) each.stop();
+  }
+  return {
+    stop,
+    stopped: Promise.all(all.map(({ stopped }) => stopped)).then((codes) => Math.max(...codes)),
+  };
+}

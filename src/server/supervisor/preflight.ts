@@ -1,0 +1,160 @@
+/**
+ * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the data folder
+ * is missing, because recreating that part would hide the loss.
+ */
+
+import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
+import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
+import { dirname, join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { journalPath, nextSealPath, nodePath, storePath } from '../../base/files/data-files.ts';
+import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
+import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
+import { requireSealFolder } from '../../keys/seal/create.ts';
+import { loadSeal } from '../../keys/seal/file/file.ts';
+import { requireUnusedSeal } from '../../keys/seal/owner.ts';
+import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
+import { isReplacing } from '../backup/recover/replace-data.ts';
+import { folderRepository } from '../backup/repository/folder.ts';
+import { readIdentity } from '../backup/repository/repository.ts';
+import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
+import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
+import type { Settings } from '../settings/settings.ts';
+import { explainListenError, listenOn } from '../startup/endpoint.ts';
+
+/** Runs the checks that only read. Rejects with advice for the operator. */
+export async function checkEveryStart(settings: Settings): Promise<void> {
+  findTemporaryFolder();
+  if (settings.init !== null) await checkInit(settings.init);
+  if (settings.store !== null) checkNodeStart(settings);
+  await refuseEarlierFolder(settings.data);
+  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data)) {
+    // A folder that cannot be entered, as after a restore by root, only seems to be empty.
+    if (existsSync(settings.data) && !existsSync(`${settings.data}/.`))
+      await checkFolderAccess(settings.data);
+    requireUnusedSeal(settings.seal, settings.data);
+  }
+  for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
+  if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
+}
+
+/** Validates the init file, or rejects with InitError. The validator is imported lazily because it is slow to load. */
+async function checkInit(path: string): Promise<void> {
+  const { readInit } = await import('../operator/init/file.ts');
+  readInit(path);
+}
+
+/**
+ * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open the data.
+ */
+export const holdsData = (data: string): boolean =>
+  ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
+
+/** On a first start, checks the seal, the repository and the listen address. Rejects with advice for the operator. */
+export async function checkFirstStart(settings: Settings): Promise<void> {
+  const { data, listen } = settings;
+  if (hasMarkerFile(data)) return;
+  checkSeal(settings);
+  // A server that has data starts without its repository, so that it can still decrypt. A new node may have data.
+  if (settings.store === null && !holdsData(data)) await checkRepository(settings);
+  await explainListenError(
+    listen,
+    listenOn(listen, async (where) => void (await listenOnce(where))),
+  );
+}
+
+/** Rejects if the backup is in a folder that has no repository. */
+export async function checkRepository({ backup }: Settings): Promise<void> {
+  if (backup === null || isBucketUrl(backup)) return;
+  await readIdentity(folderRepository(backup)).catch((cause: unknown) => {
+    throw new Error(`backup ${backup}: ${messageOf(cause)}`, { cause });
+  });
+}
+
+/** Throws unless the certificates and keys can be read. Only the front opens them, and checks their content. */
+export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
+  const files = {
+    'tls-cert': tlsCert,
+    'tls-key': tlsKey,
+    'xks-tls-cert': xksTlsCert,
+    'xks-tls-key': xksTlsKey,
+  };
+  for (const [setting, path] of Object.entries(files))
+    try {
+      if (path !== null) accessSync(path, constants.R_OK);
+    } catch (cause) {
+      const problem = existsSync(path ?? '')
+        ? 'this user may not read it'
+        : 'it does not exist, or this user cannot reach it';
+      throw new Error(`--${setting} ${path} cannot be used: ${problem}`, { cause });
+    }
+}
+
+/** Throws unless the seal is valid, or a first start can create it. */
+export function checkSeal({ seal, data }: Settings): void {
+  if (existsSync(seal) || holdsData(data)) loadSeal(seal);
+  else if (dirname(seal) !== data) requireSealFolder(seal);
+}
+
+/**
+ * Throws unless a node of several can start. It never creates a seal: the database may need another one, and the only
+ * copy would be lost with the node.
+ */
+function checkNodeStart({ data, seal }: Settings): void {
+  if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
+    throw new DataFolderError(
+      'foreign',
+      `${data} has the data of another server, which --store would ignore: give the node an empty folder with --data`,
+    );
+  if (!existsSync(seal))
+    throw new Error(
+      `The seal ${seal} does not exist. Give every node a copy of the same seal with --seal. ` +
+        'For a new database, create one: lockholm seal create FILE',
+    );
+  if (existsSync(nextSealPath(data)) && realpathSync(nextSealPath(data)) === realpathSync(seal))
+    throw new Error(
+      `The seal ${seal} would be lost with this node. Copy it to where you keep the seal, and name that copy.`,
+    );
+}
+
+/** Tests that the address can be bound. Resolves with the port, which is free again. */
+export function listenOnce(where: ListenOptions): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const server = createServer();
+    server.once('error', reject);
+    server.listen({ ...where }, () => {
+      const { port } = server.address() as AddressInfo;
+      server.close(() => resolve(port));
+    });
+  });
+}
+
+const RESTORE =
+  'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER`';
+
+/**
+ * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first start creates
+ * them in that order, so a later one proves that the earlier ones existed.
+ */
+export function requireWholeFolder(data: string): void {
+  const [store, journal, node] = [storePath(data), journalPath(data), nodePath(data)];
+  const hasJournal = holdsEvents(journal);
+  if (!existsSync(store) && (existsSync(node) || hasJournal)) throw missing(store, `Put it back, ${RESTORE}`);
+  if (!existsSync(node) && hasJournal)
+    throw missing(node, `Put it back: ${journal} begins with the name that it holds`);
+  if (!existsSync(journal) && existsSync(node))
+    throw missing(
+      journal,
+      `Put it back, ${RESTORE}. If it is lost for good, create an empty folder in its place: the new audit log records that ` +
+        'the older one is missing',
+    );
+}
+
+const missing = (path: string, advice: string): DataFolderError =>
+  new DataFolderError('foreign', `${path} is missing. ${advice}. Nothing was changed`);
+
+const holdsEvents = (journal: string): boolean =>
+  existsSync(journal) && readdirSync(journal).some((name) => /\.(?:blocks|log)$/.test(name));

@@ -1,0 +1,104 @@
+/**
+ * `lockholm hsm host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
+ * owns the HSMs.
+ */
+
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { lastCommitPath, storePath } from '../../base/files/data-files.ts';
+import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { defaultBackoff } from '../../base/processes/backoff.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import type { HostFolder } from '../../cli/hsm/machine/backup-target.ts';
+import type { ServedHsms } from '../../cli/hsm-host.ts';
+import type { Stopped } from '../../cli/serve.ts';
+import { type BackupTarget, readBackupTarget, writeBackupTarget } from '../../keys/hsm-host/backup-target.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { HostProcess } from '../../keys/hsm-host/host-process.ts';
+import { LastCommit } from '../../keys/hsm-host/last-commit.ts';
+import { createPresharedKey, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
+import { ServerListener } from '../../keys/hsm-host/server-listener.ts';
+import { createSealFile, loadSeal, openByFile } from '../../keys/seal/file/file.ts';
+import type { Settings } from '../settings/settings.ts';
+import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
+import { ensureMachineId } from './machine-id.ts';
+
+const log = createLog('hsm-machine');
+
+const hostIdPath = (data: string): string => join(data, 'hsm-host-id');
+
+/** Reads what the data folder records, if it exists. */
+export const inspectHostFolder = async (data: string): Promise<HostFolder> => ({
+  data,
+  hostId: (await readFileIfExists(hostIdPath(data)))?.trim(),
+  hasHadHsms: existsSync(hsmsPath(data)),
+  backupTarget: await readBackupTarget(data),
+});
+
+/** Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any HSM. */
+export async function serveHsms(
+  settings: Pick<Settings, 'data' | 'seal' | 'listen' | 'devices'>,
+  backupTarget: BackupTarget,
+): Promise<ServedHsms> {
+  const { path: data } = await openDataFolder(settings.data);
+  if (existsSync(storePath(data)))
+    throw new DataFolderError(
+      'foreign',
+      `${data} is the data folder of a server: choose another one with --data`,
+    );
+  const unlock = await lockDataFolder(data, 'lock');
+  const keyFile = join(data, 'hsm-host-key');
+  if (!existsSync(hsmsPath(data)) && !existsSync(settings.seal)) createSealFile(settings.seal);
+  const sealKeys = () => openByFile(loadSeal(settings.seal).seal);
+  sealKeys();
+  const id = await ensureMachineId(hostIdPath(data));
+  await writeBackupTarget(data, backupTarget);
+  if (!existsSync(keyFile)) await createPresharedKey(keyFile);
+
+  const { promise: stopped, resolve } = Promise.withResolvers<Stopped>();
+  const host: HostProcess = new HostProcess({
+    data,
+    sealKeys,
+    machine: { id, address: settings.listen.host, devices: settings.devices, backupTarget },
+    onPair: (pair) => listener.join(pair),
+    onFatal: (refusal) => void stop({ exitCode: 1, refusal }),
+    log,
+    backoff: defaultBackoff,
+  });
+  const key = await readPresharedKey(keyFile);
+  const listener = new ServerListener({
+    key,
+    lastCommit: new LastCommit(lastCommitPath(data)),
+    log,
+    requestPair: () => host.requestPair(),
+    connectPeer: (hsmId, from) => host.connectPeer(hsmId, from),
+  });
+  let stopping = false;
+  const stop = async (how: Stopped): Promise<void> => {
+    if (stopping) return host.stopNow();
+    stopping = true;
+    listener.close();
+    await host.stop();
+    unlock();
+    resolve(how);
+  };
+  for (const signal of ['SIGTERM', 'SIGINT'])
+    process.on(signal, () => void stop({ exitCode: 0, refusal: undefined }));
+
+  const port = await explainListenError(settings.listen, listener.listen(settings.listen));
+  return {
+    version: lockholmVersion(),
+    address: hostAndPort({ ...settings.listen, port }),
+    data,
+    keyFile,
+    hostId: id,
+    key,
+    hasHadHsms: existsSync(hsmsPath(data)),
+    stop: () => stop({ exitCode: 0, refusal: undefined }),
+    sealBesideData: dirname(settings.seal) === data,
+    stopped,
+  };
+}

@@ -1,0 +1,80 @@
+/** `lockholm volume host`: keeps the volumes and snapshots of several nodes (docs/operate/volume-host.md). */
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { lastCommitPath, storePath } from '../../base/files/data-files.ts';
+import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { defaultBackoff } from '../../base/processes/backoff.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import type { ServedVolumes } from '../../cli/volume-host.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { LastCommit } from '../../keys/hsm-host/last-commit.ts';
+import { createPresharedKey, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
+import { ServerListener } from '../../keys/hsm-host/server-listener.ts';
+import { VolumeProcess } from '../../keys/volume-host/host-process.ts';
+import { hostIdPath, VOLUME_HOST, volumesPath } from '../../keys/volume-host/layout.ts';
+import type { Settings } from '../settings/settings.ts';
+import { volumeAddress } from '../settings/volumes.ts';
+import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
+import { ensureMachineId } from './machine-id.ts';
+
+const log = createLog('volume-machine');
+
+/** Prepares and locks the data folder, then listens for nodes. */
+export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
+  const { path: data } = await openDataFolder(settings.data);
+  if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
+    throw new DataFolderError(
+      'foreign',
+      `${data} is the data folder of a server or of HSMs: choose another one with --data`,
+    );
+  const unlock = await lockDataFolder(data, 'lock');
+  await mkdir(volumesPath(data), { recursive: true, mode: 0o700 });
+  await ensureMachineId(hostIdPath(data));
+  const keyFile = join(data, 'volume-host-key');
+  if (!existsSync(keyFile)) await createPresharedKey(keyFile, VOLUME_HOST);
+
+  const { promise: stopped, resolve } = Promise.withResolvers<string | undefined>();
+  const host: VolumeProcess = new VolumeProcess({
+    data,
+    listen: volumeAddress(settings),
+    onPair: (pair) => listener.join(pair),
+    log,
+    backoff: defaultBackoff,
+  });
+  // The owner outlasts restarts, because a restored copy of its database would remove volumes that are in use.
+  const ownerFile = join(data, 'volume-host-owner');
+  const owner = (await readFileIfExists(ownerFile))?.trim();
+  let recorded = owner === undefined ? undefined : Promise.resolve();
+  const listener = new ServerListener({
+    kind: VOLUME_HOST,
+    key: await readPresharedKey(keyFile, VOLUME_HOST),
+    owner,
+    lastCommit: new LastCommit(lastCommitPath(data)),
+    log,
+    requestPair(server) {
+      recorded ??= replaceFileDurably(ownerFile, `${server}\n`, 0o600);
+      recorded.then(
+        () => host.requestPair(),
+        (error: unknown) => resolve(`${ownerFile} cannot be written: ${messageOf(error)}`),
+      );
+    },
+  });
+  const port = await explainListenError(settings.listen, listener.listen(settings.listen));
+  for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => resolve(undefined));
+  return {
+    version: lockholmVersion(),
+    address: hostAndPort({ ...settings.listen, port }),
+    data,
+    keyFile,
+    stopped: stopped.finally(async () => {
+      listener.close();
+      await host.stop();
+      unlock();
+    }),
+  };
+}

@@ -1,0 +1,334 @@
+/** Replays the approvals and reviews of a log under the rules of their time: docs/internals/formats/approvals.md, "Replay". */
+import { isDeepStrictEqual } from 'node:util';
+import { findSshSigner } from '../../base/crypto/ssh-signature.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { Checkpoint } from '../../base/tlog/checkpoint.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import type { SavedReplay } from '../../cli/audit/tenant/saved.ts';
+import { ENTRY_LOST, type ParsedEvent } from '../../server/platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
+import type { ApprovedAction, Review, Signed } from '../../server/platform/service/custodians/actions.ts';
+import type { Rules } from '../../server/platform/service/custodians/rules.ts';
+import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';
+import {
+  ALWAYS_APPROVED,
+  APPROVED_OPERATIONS,
+  isExempt,
+  isForAccount,
+  ORDER_EFFECTS,
+} from './approved-operations.ts';
+import { parseSignedFile, type SignedFile, signedText } from './documents.ts';
+import { parseRules } from './rules-file.ts';
+import { hashOf, RulesHistory } from './rules-history.ts';
+import { verifyFinding, verifyRequest } from './verify.ts';
+
+/** This limit bounds the memory that a hostile log can take. */
+const KEPT = 100_000;
+
+/** Each of these completes a sentence that begins with "The check could not". */
+const UNCHECKED = {
+  signers: 'check the signers of an approval, because the text of its rules is missing',
+  rules: 'tell whether the rules that an approval names were ever in force',
+  late: 'tell whether an order was approved while its rules were in force, because its notice is too late for that',
+  body: 'check the approval of an action, because its details are missing',
+  review: 'check a review, because its rules or its statement are missing',
+  order: 'find the approval of an order, which may be among the missing entries',
+  accepted: 'confirm an approval, and it was accepted that the entries for it are lost',
+  reuse: 'keep track of so many approvals and orders',
+  current: 'find the entry that put the current rules in force, so actions may lack their approval',
+} as const;
+
+interface SeenAction {
+  readonly hash: string;
+  /** The request id of the call that spent the approval. Each account's copy of the event has the same. */
+  call?: string;
+  review?: string;
+}
+
+export class ApprovalCheck {
+  /** The approvals and reviews whose signatures are valid. Copies of one count once. */
+  readonly counts = { approvals: 0, reviews: 0 };
+  readonly #server: string;
+  readonly #rules: RulesHistory;
+  readonly #seen = new Map<string, SeenAction>();
+  /** For each account and approval, the id of the event that spent it. */
+  readonly #spent = new Map<string, string>();
+  readonly #approvedOrders = new Set<string>();
+  /** For each order whose approval has not come yet, its first entry. A delayed notice precedes the approval. */
+  readonly #awaitedOrders = new Map<string, string>();
+  /** For each reason, the first entry that it applies to. */
+  readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
+  /** Whether the replay has had every entry since the account was created, or since before there were custodians. */
+  #isWhole = false;
+  /** A digest that states new rules before their `PutRules`, which can commit while the digest is being built. */
+  #ahead: { readonly rules: string; readonly name: string } | undefined;
+  /** The first contradiction that a lost entry would explain. It fails the check at the end, unless the loss is accepted. */
+  #contradiction: { readonly name: string; readonly problem: string } | undefined;
+
+  /** `rules` are the texts of the current rules and of earlier ones. Throws TlogError if one is malformed. */
+  constructor({ origin }: Pick<Checkpoint, 'origin'>, rules: readonly string[]) {
+    this.#server = origin.split('/')[1] ?? '';
+    this.#rules = new RulesHistory(rules);
+  }
+
+  /** Checks the next event of the log. Throws TlogError, which calls the entry `name`. */
+  add(event: ParsedEvent, name: string): void {
+    const { envelope, body } = event;
+    if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined) return;
+    // Only the operator's check counts lost entries, and only its account has them.
+    const isLost = envelope.name === ENTRY_LOST && envelope.account === OPERATOR_ACCOUNT;
+    if (isLost || envelope.name === JOURNAL_GAP) this.skip();
+    const { approval, review, orderId } = (body?.additionalEventData ?? {}) as {
+      approval?: ApprovedAction;
+      review?: Review;
+      orderId?: string;
+    };
+    if (body && ORDER_EFFECTS.includes(envelope.name)) this.#awaitOrder(String(orderId), name);
+    if (approval) {
+      const seen = explain(`the approval in ${name}`, () => this.#addApproval(approval, event, name));
+      if (review) explain(`the review in ${name}`, () => this.#addReview(review, approval, seen, name));
+    } else this.#addUnapproved(event, name);
+  }
+
+  /** Notes the hash of the rules that a digest states, before its entries. */
+  beginDigest(rules: string, name: string): void {
+    if (rules === '' && this.#rules.lastStated)
+      throw new TlogError('mismatch', `${name} states that there are no custodians, but the server had some`);
+    this.#rules.noteStated(rules);
+  }
+
+  /** Notes the same hash after the digest's entries. If they are missing, they may have changed the rules. */
+  endDigest(rules: string, name: string, hasEntries: boolean): void {
+    if (hasEntries && this.#rules.isSurprising(rules)) this.#ahead ??= { rules, name };
+    else this.#rules.lastStated = rules;
+  }
+
+  /** Notes that the next event creates the account whose log this is. */
+  beginAccount(): void {
+    this.#isWhole = true;
+  }
+
+  /** Notes that entries are missing at this point, which may have changed the rules. */
+  skip(): void {
+    this.#rules.inForce = undefined;
+    this.#isWhole = false;
+  }
+
+  /** Adds what an earlier check knew when it ended at this point. */
+  resume({ inForce, enacted, stated, replaced = {}, isWhole, spent, orders }: SavedReplay): void {
+    const later = [...this.#rules.enacted];
+    this.#rules.enacted.clear();
+    for (const name of [...enacted, ...later]) this.#rules.enacted.add(name);
+    this.#rules.inForce = inForce ?? this.#rules.inForce;
+    this.#rules.lastStated ??= stated;
+    for (const [name, time] of Object.entries(replaced)) this.#rules.replaced.set(name, time);
+    this.#isWhole = isWhole;
+    // The earlier check saved its state, so a contradiction before this point was accepted.
+    this.#acceptContradiction();
+    for (const [key, event] of Object.entries(spent)) this.#spent.set(key, event);
+    for (const order of orders) this.#approveOrder(order);
+  }
+
+  save(): SavedReplay {
+    const { inForce, enacted, lastStated, replaced } = this.#rules;
+    return {
+      ...(inForce !== undefined && { inForce }),
+      enacted: [...enacted],
+      ...(lastStated !== undefined && { stated: lastStated }),
+      replaced: Object.fromEntries(replaced),
+      isWhole: this.#isWhole,
+      spent: Object.fromEntries(this.#spent),
+      orders: [...this.#approvedOrders],
+    };
+  }
+
+  /** Ends the replay, and returns sentences that say what could not be checked. Throws TlogError. */
+  end(acceptsLoss = false): readonly string[] {
+    const [order] = this.#awaitedOrders.values();
+    if (order !== undefined && this.#isWhole)
+      this.#contradiction ??= { name: order, problem: 'is part of an order that has no approval' };
+    else if (order !== undefined) this.#leaveUnchecked('order', order);
+    if (acceptsLoss) this.#acceptContradiction();
+    if (this.#contradiction !== undefined)
+      throw new TlogError('mismatch', `${this.#contradiction.name} ${this.#contradiction.problem}`);
+    if (this.#ahead !== undefined) this.#leaveUnchecked('current', this.#ahead.name);
+    // This is not a failure, because rules can change between the last entry and its digest.
+    const { inForce, lastStated = inForce } = this.#rules;
+    if (lastStated !== (inForce ?? lastStated)) this.#leaveUnchecked('current', 'the last digest');
+    return [...this.#unchecked].map(
+      ([reason, name]) => `The check could not ${UNCHECKED[reason]}: see ${name}.`,
+    );
+  }
+
+  #acceptContradiction(): void {
+    if (this.#contradiction === undefined) return;
+    this.#leaveUnchecked('accepted', this.#contradiction.name);
+    this.#contradiction = undefined;
+    this.#isWhole = false;
+  }
+
+  /** Takes the named rules to be in force from here on. */
+  #adopt(rules: string, name: string): void {
+    if (!this.#rules.canBe(rules))
+      this.#contradiction ??= { name, problem: 'has an approval that names rules that were not in force' };
+    if (this.#rules.isSurprising(rules)) this.#leaveUnchecked('current', name);
+    this.#rules.adopt(rules);
+  }
+
+  #addUnapproved(event: ParsedEvent, name: string): void {
+    const { envelope, body } = event;
+    // Earlier versions logged a review without the statement that its signature covers.
+    if (envelope.name === 'ReviewAction') this.#leaveUnchecked('review', name);
+    if (!APPROVED_OPERATIONS.has(envelope.name)) return;
+    if (body === undefined) {
+      if (ALWAYS_APPROVED.includes(envelope.name)) this.skip();
+      this.#leaveUnchecked('body', name);
+      return;
+    }
+    if (isExempt(event)) return;
+    if (ALWAYS_APPROVED.includes(envelope.name) || !this.#rules.canBe(''))
+      throw new TlogError('mismatch', `${name} has no approval`);
+    this.#adopt('', name);
+  }
+
+  #addApproval(approval: ApprovedAction, event: ParsedEvent, name: string): SeenAction {
+    const { log, id, operation, input, rules } = approval.statement;
+    const known = this.#seen.get(`${log}/${id}`);
+    const seen = known ?? { hash: hashOf(approval) };
+    if (known === undefined) this.#verifySigners(approval, name);
+    else if (known.hash !== hashOf(approval)) throw new Error('it differs from its earlier copy');
+    if (this.#canKeep(this.#seen, name)) this.#seen.set(`${log}/${id}`, seen);
+    // A review may reach an account that is younger than its action, so its rules may be unknown there.
+    if (event.envelope.name === 'ReviewAction') return seen;
+    if (!isForAccount(approval.statement, event.envelope.account))
+      throw new Error('it was given for another account');
+    if (event.envelope.name === 'OrderApproval') this.#addDelayed(rules, event, name);
+    else this.#spend(approval, event, seen, name);
+    if (operation === 'ProduceOrder' && this.#canKeep(this.#approvedOrders, name))
+      this.#approveOrder(String(input.OrderId));
+    return seen;
+  }
+
+  /** The notice of a delayed order repeats an approval from an earlier time, and so perhaps under earlier rules. */
+  #addDelayed(rules: string, { envelope }: ParsedEvent, name: string): void {
+    if (this.#rules.wasInForce(rules)) {
+      if (!this.#rules.allowsNotice(rules, Date.parse(envelope.time))) this.#leaveUnchecked('late', name);
+    } else if (this.#isWhole)
+      this.#contradiction ??= { name, problem: 'has an approval that names rules that were never in force' };
+    else this.#leaveUnchecked('rules', name);
+  }
+
+  #verifySigners(approval: ApprovedAction, name: string): void {
+    const file = requireSigned({ statement: approval.statement }, approval.signatures);
+    const { statement } = file;
+    if (statement.server !== this.#server) throw new Error('it was given for another server');
+    if (statement.action !== (APPROVED_OPERATIONS.get(statement.operation) ?? statement.action))
+      throw new Error(`it has the quorum for "${statement.action}", which does not cover its operation`);
+    const rules = this.#rules.textOf(statement.rules);
+    if (rules === undefined && statement.rules !== '') {
+      this.#leaveUnchecked('signers', name);
+      return;
+    }
+    const now = Date.parse(statement.notAfter);
+    const found = verifyRequest(file, { subject: statement, rules, newRules: newRulesOf(approval), now });
+    if (hashOf([found.signatures, found.approvers]) !== hashOf([approval.signatures, approval.approvers]))
+      throw new Error('it names other people than those who signed');
+    this.counts.approvals += 1;
+  }
+
+  /** An approval serves one call, with the signed input, before its end and under the rules that it names. */
+  #spend(approval: ApprovedAction, { envelope, body }: ParsedEvent, seen: SeenAction, name: string): void {
+    const { statement } = approval;
+    if (envelope.name !== statement.operation) throw new Error(`it was given for ${statement.operation}`);
+    for (const [member, value] of Object.entries(body?.requestParameters ?? {}))
+      if (!isDeepStrictEqual(value, statement.input[member.charAt(0).toUpperCase() + member.slice(1)]))
+        throw new Error('it was given for other input');
+    // The negation also refuses a time that cannot be parsed.
+    if (!(Date.parse(envelope.time) <= Date.parse(statement.notAfter)))
+      throw new Error(`it expired at ${statement.notAfter}`);
+
+    const key = `${envelope.account}/${statement.id}`;
+    if ((this.#spent.get(key) ?? envelope.id) !== envelope.id) throw new Error('it was used before');
+    if (this.#canKeep(this.#spent, name)) this.#spent.set(key, envelope.id);
+    if (seen.call === envelope.requestId) return;
+    if (seen.call !== undefined) throw new Error('it was used before');
+    seen.call = envelope.requestId;
+
+    if (statement.rules === '' && !this.#rules.canBe(''))
+      throw new Error('it appoints the first custodians, but the server had some');
+    this.#adopt(statement.rules, name);
+    if (statement.rules === '') this.#isWhole = true;
+    const newRules = newRulesOf(approval);
+    if (newRules !== undefined) this.#rules.enact(newRules, Date.parse(envelope.time));
+    if (newRules !== undefined && this.#rules.inForce === this.#ahead?.rules) this.#ahead = undefined;
+  }
+
+  #addReview(review: Review, approval: ApprovedAction, seen: SeenAction, name: string): void {
+    if (seen.review === hashOf(review)) return;
+    const { statement } = approval;
+    const file = requireSigned({ statement, finding: { verdict: review.verdict, note: review.note } }, [
+      review,
+    ]);
+    const isReviewerIn = (rules: Rules) => {
+      try {
+        return verifyFinding(file, approval, rules).name === review.name;
+      } catch {
+        return false;
+      }
+    };
+    // A finding does not name its rules. They are those of the action, or later ones.
+    if (this.#rules.since(statement.rules).some(isReviewerIn)) this.counts.reviews += 1;
+    else if (this.#rules.wasInForce(statement.rules) && this.#rules.textOf(statement.rules) !== undefined)
+      throw new Error(`${review.name} is not a reviewer, or took part in the action`);
+    else this.#leaveUnchecked('review', name);
+    seen.review = hashOf(review);
+  }
+
+  #awaitOrder(order: string, name: string): void {
+    if (this.#approvedOrders.has(order) || !this.#canKeep(this.#awaitedOrders, name)) return;
+    this.#awaitedOrders.getOrInsert(order, name);
+  }
+
+  #approveOrder(order: string): void {
+    this.#approvedOrders.add(order);
+    this.#awaitedOrders.delete(order);
+  }
+
+  #canKeep({ size }: { readonly size: number }, name: string): boolean {
+    if (size >= KEPT) this.#leaveUnchecked('reuse', name);
+    return size < KEPT;
+  }
+
+  #leaveUnchecked(reason: keyof typeof UNCHECKED, name: string): void {
+    this.#unchecked.getOrInsert(reason, name);
+  }
+}
+
+const newRulesOf = ({ statement }: ApprovedAction): Rules | undefined =>
+  statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
+
+/** Returns the file that the people signed. Throws unless each signature is valid for the key beside it. */
+function requireSigned(content: Omit<SignedFile, 'signatures'>, signers: readonly Signed[]): SignedFile {
+  const file = parseSignedFile(
+    JSON.stringify({ ...content, signatures: signers.map(({ signature }) => signature) }),
+  );
+  if (signers.length === 0) throw new Error('it has no signatures');
+  for (const { name, sshKey, signature } of signers)
+    if (findSshSigner(signature, ...signedText(file)) !== String(sshKey))
+      throw new Error(`the signature of ${name} is not valid`);
+  return file;
+}
+
+function explain<T>(subject: string, check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    const problem =
+      error instanceof TypeError ? 'it is malformed' : messageOf(error).replace(/\.(?: .*|$)/s, '');
+    throw new TlogError('mismatch', `${subject} is wrong: ${problem}`);
+  }
+}
+
+/** Returns the line of a summary. */
+export const approvalLine = ({ approvals, reviews }: ApprovalCheck['counts']): string =>
+  `${approvals} with valid signatures${reviews > 0 ? `, and ${reviews} of their reviews` : ''}`;

@@ -1,0 +1,79 @@
+/** The files that people sign: docs/internals/formats/approvals.md. */
+
+import Type, { type Static, type TSchema } from 'typebox';
+import { validationError } from '../../base/errors.ts';
+import { canonicalJson } from '../../base/text/canonical-json.ts';
+import type { JsonObject } from '../../base/text/json.ts';
+import { parseAs, SchemaError } from '../../base/text/schema.ts';
+import type { Review, Statement } from '../../server/platform/service/custodians/actions.ts';
+import { type CoveredAction, coveredActions } from '../../server/platform/service/custodians/rules.ts';
+
+/** A request. With a `finding`, it is the review of the action that the statement requested. */
+export interface SignedFile {
+  readonly statement: Statement;
+  readonly finding?: Pick<Review, 'verdict' | 'note'>;
+  readonly signatures: readonly string[];
+}
+
+export const closed = { additionalProperties: false } as const;
+const id = Type.String({ pattern: '^[0-9a-f-]{36}$' });
+const prose = Type.String({ minLength: 1, maxLength: 1000 });
+
+const statementSchema = Type.Object(
+  {
+    v: Type.Literal(1),
+    server: id,
+    log: id,
+    id,
+    action: Type.Unsafe<CoveredAction>(Type.Enum(Object.keys(coveredActions))),
+    operation: Type.String({ pattern: '^[A-Za-z]{1,64}$' }),
+    input: Type.Unsafe<JsonObject>(Type.Object({})),
+    effects: Type.Array(Type.String(), { minItems: 1 }),
+    state: Type.Optional(Type.String({ pattern: '^[0-9a-f]{64}$' })),
+    requester: Type.String({ maxLength: 64 }),
+    reason: prose,
+    rules: Type.String({ maxLength: 64 }),
+    notAfter: Type.String({ format: 'date-time' }),
+  },
+  closed,
+);
+
+const fileSchema = Type.Object(
+  {
+    statement: statementSchema,
+    finding: Type.Optional(
+      Type.Object({ verdict: Type.Enum(['justified', 'unjustified']), note: prose }, closed),
+    ),
+    signatures: Type.Array(Type.String({ maxLength: 4096 }), { maxItems: 64 }),
+  },
+  closed,
+);
+
+/** Parses JSON. Throws ValidationException, which names the `kind` of file. */
+export function parseDocument<Schema extends TSchema>(
+  schema: Schema,
+  text: string,
+  kind: string,
+): Static<Schema> {
+  try {
+    // The round trip refuses what cannot be signed: infinite numbers, and nesting that overflows the stack.
+    return parseAs(schema, JSON.parse(canonicalJson(JSON.parse(text))));
+  } catch (error) {
+    // A syntax error quotes the text, which may be a secret file that was named by mistake.
+    throw validationError(
+      `This is not a ${kind} file: ${error instanceof SchemaError ? error.message : 'it is not JSON'}.`,
+    );
+  }
+}
+
+export const parseSignedFile = (text: string): SignedFile =>
+  parseDocument(fileSchema, text, 'request or finding');
+
+/** Returns the namespace and the message of the file's signatures. */
+export const signedText = ({
+  statement,
+  finding,
+}: SignedFile): readonly [namespace: string, message: string] =>
+  finding === undefined
+    ? ['lockholm-approval', canonicalJson(statement)]
+    : ['lockholm-review', canonicalJson({ statement, finding })];

@@ -1,0 +1,102 @@
+/**
+ * Follows which rules were in force along a log. Rules are named by their hash, and the empty hash means that the server
+ * had no custodians.
+ *
+ * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger. Rules
+ * therefore count only if the log put them in force. The replay may begin in the middle of a server's life: the account
+ * is younger, or its first entries have expired. The first action then shows the rules, and each later one must agree
+ * with it or with a `PutRules` since. Until an action has shown them, the digests do: each states the rules at
+ * the time when it was written, which is after its entries.
+ */
+import { hash } from 'node:crypto';
+import { DAY_MS } from '../../base/clock.ts';
+import { messageOf } from '../../base/errors.ts';
+import { canonicalJson } from '../../base/text/canonical-json.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import type { Rules } from '../../server/platform/service/custodians/rules.ts';
+import { parseRules } from './rules-file.ts';
+
+export const hashOf = (value: object): string => hash('sha256', canonicalJson(value));
+/** This limit bounds the memory that a hostile log can take. */
+const TEXTS_MAX = 1000;
+
+export class RulesHistory {
+  /** It is undefined until an entry shows it. */
+  inForce: string | undefined;
+  /** The rules that have been in force, oldest first. */
+  readonly enacted = new Set<string>();
+  /** For each of the rules that a `PutRules` has replaced, its time in milliseconds since the epoch. */
+  readonly replaced = new Map<string, number>();
+  /** The rules in the digest before the current entries. */
+  lastStated: string | undefined;
+  /** The rules that digests stated while no entry had shown any. */
+  readonly #stated = new Set<string>();
+  readonly #texts = new Map<string, Rules>();
+
+  /** `texts` are rules in JSON. They are found by their hash, so their source need not be trusted. Throws TlogError. */
+  constructor(texts: readonly string[]) {
+    try {
+      for (const text of texts) this.#keep(parseRules(text));
+    } catch (error) {
+      throw new TlogError('malformed', `the custodians’ rules are malformed: ${messageOf(error)}`);
+    }
+  }
+
+  textOf(name: string): Rules | undefined {
+    return this.#texts.get(name);
+  }
+
+  wasInForce(name: string): boolean {
+    return this.enacted.has(name) || this.#stated.has(name);
+  }
+
+  /** Returns the known rules that were in force from the named ones on, or all if those are earlier. */
+  since(name: string): readonly Rules[] {
+    const all = [...this.#stated.difference(this.enacted), ...this.enacted];
+    return all.slice(Math.max(0, all.indexOf(name))).flatMap((each) => this.#texts.get(each) ?? []);
+  }
+
+  /** Returns whether the named rules can be in force now. */
+  canBe(name: string): boolean {
+    // Custodians cannot be removed, whatever entries are missing.
+    if (name === '' && this.enacted.size > (this.enacted.has('') ? 1 : 0)) return false;
+    return name === (this.inForce ?? name);
+  }
+
+  /** Returns whether the named rules would be the first that an entry shows, and differ from those of the digests. */
+  isSurprising(name: string): boolean {
+    return this.inForce === undefined && name !== (this.lastStated ?? name);
+  }
+
+  adopt(name: string): void {
+    this.inForce = name;
+    this.enacted.add(name);
+  }
+
+  /** Returns whether the notice of an order can come at `time`, if the order was approved under the named rules. */
+  allowsNotice(name: string, time: number): boolean {
+    const days = Math.max(0, ...this.since(name).map(({ maxNoticeDelayDays }) => maxNoticeDelayDays));
+    // The job that gives notice may run late.
+    return time <= (this.replaced.get(name) ?? Infinity) + (days + 1) * DAY_MS;
+  }
+
+  enact(rules: Rules, time: number): void {
+    if (this.inForce !== undefined) this.replaced.set(this.inForce, time);
+    this.inForce = this.#keep(rules);
+    this.replaced.delete(this.inForce);
+    // Rules can return, and are then the newest again.
+    this.enacted.delete(this.inForce);
+    this.enacted.add(this.inForce);
+  }
+
+  noteStated(name: string): void {
+    if (this.inForce === undefined && this.#stated.size < TEXTS_MAX) this.#stated.add(name);
+  }
+
+  #keep(rules: Rules): string {
+    if (this.#texts.size >= TEXTS_MAX) throw new Error('the rules have changed too often');
+    const name = hashOf(rules);
+    this.#texts.set(name, rules);
+    return name;
+  }
+}

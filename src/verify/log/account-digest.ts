@@ -1,0 +1,91 @@
+/** The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md, "Digests". */
+import { createHash } from 'node:crypto';
+import { accountInArn } from '../../base/ids.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import type { EncodedEvent } from '../../server/platform/audit/contract.ts';
+import { envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from '../../server/platform/audit/entry.ts';
+
+export const ACCOUNT_DIGEST = 'AccountDigest';
+
+/** The `additionalEventData` of a digest. Hashes are in hexadecimal. */
+export type AccountDigest = {
+  /** Indexes; `to` is exclusive. `from` is the `to` of the previous digest. */
+  readonly from: number;
+  readonly to: number;
+  /** The number of the account's entries in that range for which `isDigested` holds. */
+  readonly count: number;
+  /** SHA-256 over their leaf hashes, in order. */
+  readonly hash: string;
+  /** The leaf hash of the previous digest's entry; empty for the first. */
+  readonly previous: string;
+  /** The index before which none of its entries lies. Digests of earlier versions have neither this nor `journal`. */
+  readonly start?: number;
+  readonly journal?: JournalState;
+};
+
+/** The state of the server at the time when a digest was written. */
+export type JournalState = {
+  /** The index of the oldest entry that the journal had. */
+  readonly first: number;
+  /** The hash of the custodians' rules; empty if there were none. */
+  readonly rules: string;
+  readonly expiry?: Expiry;
+};
+
+/** The last removal by retention: at `time` (ISO 8601), the entries before `first` were older than `days`. */
+export type Expiry = { readonly first: number; readonly days: number; readonly time: string };
+
+type WithEnvelope = Pick<EncodedEvent, 'envelope'>;
+
+export const isDigest = (entry: WithEnvelope): boolean =>
+  isOwnEvent(entry) && envelopeIncludes(entry, `"name":"${ACCOUNT_DIGEST}"`);
+
+const [FAILED, SHARED] = [Buffer.from('"errorCode":'), Buffer.from('"shared":')];
+
+/**
+ * Whether digests cover an entry, whose envelope the account may then read: docs/internals/decisions/tenant-proofs.md. Digests are
+ * chained instead.
+ */
+export function isDigested(entry: WithEnvelope): boolean {
+  if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
+  if (!isOwnEvent(entry)) return true;
+  const { name, account, resources } = parseEnvelope(entry);
+  if (name === ACCOUNT_DIGEST || name === 'CounterSessionClosed') return false;
+  return resources.every((arn) => accountInArn(arn) === account);
+}
+
+/** Returns `hash` of a digest. Each item has one or more leaf hashes. */
+export function digestHash(leaves: Iterable<Uint8Array>): string {
+  const sum = createHash('sha256');
+  for (const hashes of leaves) sum.update(hashes);
+  return sum.digest('hex');
+}
+
+/** Parses the body of a digest. The caller MUST have compared it with the hash in its envelope. Throws TlogError. */
+export function parseDigest(entry: Pick<EncodedEvent, 'body'>): AccountDigest {
+  const malformed = new TlogError('malformed', 'the body of a digest is erased or malformed');
+  let data: Readonly<Record<string, unknown>>;
+  try {
+    data = parseBody(entry)?.additionalEventData ?? {};
+  } catch {
+    throw malformed;
+  }
+  const { from, to, count, hash, previous, start, journal } = data;
+  if (!(isCount(from) && isCount(to) && isCount(count) && count <= to - from)) throw malformed;
+  if (!(isHash(hash) && (previous === '' || isHash(previous)))) throw malformed;
+  if (start === undefined && journal === undefined) return { from, to, count, hash, previous };
+  if (!(isCount(start) && from <= start && count <= to - start && isJournalState(journal))) throw malformed;
+  return { from, to, count, hash, previous, start, journal };
+}
+
+function isJournalState(value: unknown): value is JournalState {
+  const { first, rules, expiry } = Object(value);
+  if (!isCount(first) || !(rules === '' || isHash(rules))) return false;
+  if (expiry === undefined) return true;
+  const { first: removed, days, time } = Object(expiry);
+  return isCount(removed) && isCount(days) && days > 0 && typeof time === 'string' && ISO_TIME.test(time);
+}
+
+const ISO_TIME = /^[\dT:.-]{23}Z$/;
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
+const isHash = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value);

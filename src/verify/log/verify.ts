@@ -1,0 +1,112 @@
+/** Compares a whole journal with its tree, in constant memory. */
+import { hash } from 'node:crypto';
+import { HASH_SIZE, TlogError } from '../../base/tlog/merkle.ts';
+import { type ReadTile, TILE_WIDTH, type TileTree } from '../../base/tlog/tiles.ts';
+import type { JournalEntry } from '../../server/platform/audit/contract.ts';
+import {
+  entryTime,
+  envelopeIncludes,
+  isLostEntry,
+  leafText,
+  type ParsedEvent,
+  parseEvent,
+} from '../../server/platform/audit/entry.ts';
+
+export interface StoredLog {
+  readonly readTile: ReadTile;
+  /** Yields the entries from an index on, or from the oldest that there is. */
+  read(from: number): AsyncIterable<JournalEntry>;
+  /** Returns the index before which retention has removed the entries. */
+  firstRetained(): Promise<number>;
+}
+
+export interface VerifiedEntries {
+  readonly checked: number;
+  /** Entries that retention has removed. Only their hashes were checked. */
+  readonly removed: number;
+  readonly erasedBodies: number;
+  /** Entries that a repair has put in the place of damaged ones. */
+  readonly lost: number;
+  /** The times of the first and the last entry that was checked, in milliseconds since the epoch. */
+  readonly times: readonly [number, number] | undefined;
+  /** Entries after the end of the tree. */
+  readonly later: number;
+}
+
+/**
+ * Checks every tile, and every entry from `first` on. Rejects with TlogError or JournalError, which name the first that
+ * is wrong. `progress` is called with an index, and `onEntry` with each entry that is intact.
+ */
+export async function verifyEntries(
+  tree: TileTree,
+  first: number,
+  log: StoredLog,
+  progress: (index: number) => void,
+  onEntry: (entry: JournalEntry) => void,
+): Promise<VerifiedEntries> {
+  const counts = { checked: 0, removed: 0, erasedBodies: 0, lost: 0, later: 0 };
+  let next = first;
+  let tile: { index: number; hashes: Buffer } = { index: -1, hashes: Buffer.alloc(0) };
+  let [oldest, newest]: (JournalEntry | undefined)[] = [];
+  const loadTile = async (index: number) => {
+    tile = { index, hashes: await tree.tile(0, index) };
+    progress(index * TILE_WIDTH);
+  };
+  const skipRemoved = async (end: number) => {
+    const retained = Math.max(next, await log.firstRetained());
+    if (retained < end) throw new TlogError('mismatch', `entry ${retained} is missing from the audit log`);
+    for (let index = Math.floor(next / TILE_WIDTH); index * TILE_WIDTH < end; index += 1)
+      await loadTile(index);
+    counts.removed += end - next;
+    next = end;
+  };
+  for await (const entry of log.read(first)) {
+    if (entry.index >= tree.size) {
+      counts.later += 1;
+      continue;
+    }
+    if (entry.index < next) throw new TlogError('mismatch', `entry ${entry.index} is in the audit log twice`);
+    if (entry.index > next) await skipRemoved(entry.index);
+    if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
+    checkLeaf(entry, tile.hashes);
+    checkBody(entry);
+    onEntry(entry);
+    if (entry.body.length === 0) counts.erasedBodies += 1;
+    if (isLostEntry(entry)) counts.lost += 1;
+    [oldest, newest] = [oldest ?? entry, entry];
+    counts.checked += 1;
+    next += 1;
+  }
+  // Retention keeps the last entry of a tree, so that no claim of retention can hide a shortened journal.
+  if (next < tree.size && newest === undefined && (await log.firstRetained()) > next)
+    throw new TlogError('mismatch', `the audit log has none of the ${tree.size} entries of the checkpoint`);
+  if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the audit log`);
+  return { ...counts, times: oldest && newest && [entryTime(oldest), entryTime(newest)] };
+}
+
+/** Parses an entry that is not trusted, and names it for messages. Throws TlogError. */
+export function parseEntry(
+  index: number,
+  bytes: Pick<JournalEntry, 'envelope' | 'body'>,
+): { readonly event: ParsedEvent; readonly name: string } {
+  try {
+    const event = parseEvent(bytes);
+    const { name, time, id } = event.envelope;
+    if ([name, time, id].every((text) => typeof text === 'string' && text.length <= 128))
+      return { event, name: `entry ${index} (${name} at ${time}, event ${id})` };
+  } catch {
+    // A syntax error would quote the entry.
+  }
+  throw new TlogError('malformed', `entry ${index} is malformed`);
+}
+
+function checkLeaf({ index, envelope }: JournalEntry, hashes: Buffer): void {
+  const at = (index % TILE_WIDTH) * HASH_SIZE;
+  if (hashes.toString('latin1', at, at + HASH_SIZE) !== leafText(envelope))
+    throw new TlogError('mismatch', `entry ${index} is not the one that the checkpoint covers`);
+}
+
+function checkBody(entry: JournalEntry): void {
+  if (entry.body.length > 0 && !envelopeIncludes(entry, `"body":"${hash('sha256', entry.body, 'hex')}"`))
+    throw new TlogError('mismatch', `the body of entry ${entry.index} does not match its envelope`);
+}

@@ -1,0 +1,192 @@
+/** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
+import { createHash, type Hash, hash } from 'node:crypto';
+import { TlogError } from '../../base/tlog/merkle.ts';
+import type { Saved } from '../../cli/audit/tenant/saved.ts';
+import { type Envelope, leafHash, type ParsedEvent } from '../../server/platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
+import type { ApprovalCheck } from '../approvals/approvals.ts';
+import { type AccountDigest, isDigest, parseDigest } from '../log/account-digest.ts';
+import { parseEntry } from '../log/verify.ts';
+import type { Entry, Head } from './evidence.ts';
+
+/** The summary of a run of entries. Times are in ISO 8601. */
+export interface Tally {
+  entries: number;
+  /** The entries that record a legal order. */
+  orders: number;
+  /** The entries without a body, because it may name resources of other accounts. */
+  withoutBody: number;
+  /** When the operator last accepted rows that contradicted the journal. */
+  rowsAccepted?: string | undefined;
+  /** When the operator last accepted a journal that may contradict its checkpoints. */
+  logAccepted?: string | undefined;
+  /** When the server was last restored from a backup. */
+  restored?: string | undefined;
+  /** The time of the backup that it was then restored to. */
+  restoredTo?: string | undefined;
+  since?: string | undefined;
+  /** The time of the last call with a nonce, which begins a check. */
+  until?: string | undefined;
+}
+
+interface OpenDigest extends AccountDigest {
+  readonly index: number;
+  readonly name: string;
+  readonly leaf: Buffer;
+  readonly sum: Hash;
+  /** The number of entries that the evidence has given for it. */
+  given: number;
+}
+
+/** The operator's events that may have undone a tenant's changes, by the member of Tally that has their last time. */
+const ROLLBACKS = [
+  ['rowsAccepted', 'AcceptRows'],
+  ['logAccepted', 'BeginNewLog'],
+  ['restored', 'AccountRestored'],
+] as const;
+
+const mismatch = (problem: string) => new TlogError('mismatch', problem);
+/** A check names this many gaps, the oldest ones. */
+const GAPS_MAX = 100;
+
+/** The operator's actions can concern several accounts, and summaries of throttled calls can name their keys. */
+const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
+  type === 'LockholmEvent' &&
+  (name === 'CallsThrottled' || (!name.includes('Order') && String(inBody).includes('resources')));
+
+export class DigestChain {
+  /** This and the other results hold only once `end` has returned, and the last digest is proved to be in the tree. */
+  readonly tally: Tally = { entries: 0, orders: 0, withoutBody: 0 };
+  /** The times from which the server has recorded that calls may be missing. */
+  readonly gaps: { readonly from: string; readonly to: string }[] = [];
+  /** Whether the entries include the call with the evidence's nonce. */
+  isFresh = false;
+  /** Whether that call found rows of the account that the server refuses. */
+  hasRefusedRows = false;
+  /** The length of the shortest prefix of the journal whose removal would explain what the evidence lacks, or 0. */
+  missingBefore = 0;
+  /** Whether the chain includes the saved digest. */
+  isLinked = false;
+  /** Whether the evidence lacks entries after the saved digest. */
+  hasSkipped = false;
+  readonly #head: Head;
+  readonly #saved: Saved | undefined;
+  readonly #approvals: ApprovalCheck;
+  readonly #accessKeyId: string | undefined;
+  #open: OpenDigest | undefined;
+
+  constructor(head: Head, saved: Saved | undefined, approvals: ApprovalCheck, accessKeyId?: string) {
+    this.#accessKeyId = accessKeyId;
+    this.#head = head;
+    this.#saved = saved;
+    this.#approvals = approvals;
+  }
+
+  /** Returns the event of an entry, or undefined for a digest. */
+  add(entry: Entry): ParsedEvent | undefined {
+    const bytes = { envelope: Buffer.from(entry.Envelope), body: Buffer.from(entry.Body ?? '', 'base64') };
+    const { event, name } = this.#parse(entry.Index, bytes);
+    const leaf = leafHash(bytes.envelope);
+    if (isDigest(bytes)) {
+      const sum = createHash('sha256');
+      return this.#begin({ ...parseDigest(bytes), index: entry.Index, name, leaf, sum, given: 0 });
+    }
+    if (this.#open === undefined) throw mismatch(`no digest covers ${name}: a digest was withheld`);
+    if (event.envelope.type === 'LockholmEvent' && event.envelope.name === 'CreateAccount')
+      this.#approvals.beginAccount();
+    this.#approvals.add(event, name);
+    this.#open.sum.update(leaf);
+    this.#open.given += 1;
+    this.#count(event);
+    return event;
+  }
+
+  /** Returns the last digest, whose inclusion in the tree proves the whole chain. */
+  end(): Pick<OpenDigest, 'index' | 'leaf' | 'to' | 'journal'> {
+    if (this.#open === undefined) throw mismatch('the server gave no digest of your entries');
+    this.#close(this.#open);
+    return this.#open;
+  }
+
+  #parse(index: number, bytes: { readonly envelope: Buffer; readonly body: Buffer }) {
+    const { event, name } = parseEntry(index, bytes);
+    const { envelope } = event;
+    if (envelope.account !== this.#head.Account) throw mismatch(`${name} belongs to another account`);
+    if (bytes.body.length === 0) {
+      if (!mayLackBody(envelope)) throw mismatch(`the body of ${name} was withheld`);
+    } else if (hash('sha256', bytes.body) !== envelope.body)
+      throw mismatch(`the body of ${name} was changed`);
+    return { event, name };
+  }
+
+  #count({ envelope: { name, type, time }, body }: ParsedEvent): void {
+    const { tally } = this;
+    tally.entries += 1;
+    tally.since ??= time;
+    if (body === undefined) tally.withoutBody += 1;
+    const nonce = name === 'GetCheckpoint' ? body?.requestParameters?.nonce : undefined;
+    if (nonce !== undefined) tally.until = time;
+    if (nonce === this.#head.Nonce && this.#isOwnCall(body)) {
+      this.isFresh = true;
+      this.hasRefusedRows ||= body?.additionalEventData?.hasRefusedRows === true;
+    }
+    if (type !== 'LockholmEvent') return;
+    if (name.includes('Order')) tally.orders += 1;
+    for (const [key, event] of ROLLBACKS) if (name === event) tally[key] = time;
+    if (name === 'AccountRestored')
+      tally.restoredTo = String(body?.additionalEventData?.restoredTo ?? 'an unknown time');
+    if (name !== JOURNAL_GAP || this.gaps.length >= GAPS_MAX) return;
+    const { from = 'an unknown time', to = time } = body?.additionalEventData ?? {};
+    this.gaps.push({ from: String(from), to: String(to) });
+  }
+
+  /** A proxy could repeat the nonce with its own key, and answer with its own log. With `--dev`, calls may name no key. */
+  #isOwnCall(body: ParsedEvent['body']): boolean {
+    const caller = body?.userIdentity?.accessKeyId;
+    return caller === undefined || caller === (this.#accessKeyId ?? caller);
+  }
+
+  #begin(digest: OpenDigest): undefined {
+    const before = this.#open;
+    const begin = beginOf(this.#head);
+    const isChained = before
+      ? digest.previous === before.leaf.toString('hex') && digest.from === before.to
+      : digest.from < begin || (digest.from === begin && digest.previous === '');
+    if (!isChained) throw mismatch(`the digest before ${digest.name} was withheld or replaced`);
+    if (before) this.#close(before);
+    else {
+      this.missingBefore = digest.from;
+      this.hasSkipped = digest.previous !== '' && digest.from > (this.#saved?.digest.to ?? Infinity);
+      this.#link(digest.previous);
+    }
+    if (digest.journal) this.#approvals.beginDigest(digest.journal.rules, digest.name);
+    this.#open = digest;
+  }
+
+  #close({ name, from, to, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
+    // Retention removes a prefix, so a digest can lack its entries only if all digests before it do.
+    if (given === 0 && count > 0 && this.tally.entries === 0 && (start ?? from) < beginOf(this.#head)) {
+      // Without `start`, the entries can be far younger than `from`, so all of them must have expired.
+      this.missingBefore = start === undefined ? to : start + 1;
+      this.hasSkipped ||= this.isLinked;
+      this.#approvals.skip();
+    } else if (given !== count || sum.digest('hex') !== expected) {
+      const problem =
+        given === count
+          ? 'an entry was changed or replaced'
+          : `it covers ${count} entries, but the server gave ${given}`;
+      throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
+    }
+    if (journal) this.#approvals.endDigest(journal.rules, name, given > 0);
+    this.#link(leaf.toString('hex'));
+  }
+
+  #link(leaf: string): void {
+    if (leaf !== this.#saved?.digest.leaf) return;
+    this.isLinked = true;
+    if (this.#saved.replay) this.#approvals.resume(this.#saved.replay);
+  }
+}
+
+/** Returns the index at which the evidence says that it begins. */
+export const beginOf = ({ First, From = 0 }: Head): number => Math.max(First, From);

@@ -1,0 +1,209 @@
+/** A tenant's check of its log: docs/internals/decisions/tenant-proofs.md. */
+import { isObject } from '../../base/text/json.ts';
+import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
+import { TlogError, verifyConsistency, verifyInclusion } from '../../base/tlog/merkle.ts';
+import { parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
+import { checkWitnesses } from '../../cli/audit/saved-checkpoint.ts';
+import type { Saved } from '../../cli/audit/tenant/saved.ts';
+import type { Trust } from '../../cli/audit/trust.ts';
+import { Failure } from '../../cli/failure.ts';
+import type { ParsedEvent } from '../../server/platform/audit/entry.ts';
+import { ApprovalCheck } from '../approvals/approvals.ts';
+import type { Expiry, JournalState } from '../log/account-digest.ts';
+import { beginOf, DigestChain, type Tally } from './chain.ts';
+import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+
+export interface Expected extends Trust {
+  readonly saved: Saved | undefined;
+  /** The access key that made the calls, if the evidence comes from a server. */
+  readonly accessKeyId?: string | undefined;
+  /** Whether to continue after a restore, or after entries expired unchecked. */
+  readonly acceptsLoss: boolean;
+  /** Receives each event before its digest is checked. `size` is the checkpoint's. */
+  readonly onEvent?: (event: ParsedEvent, index: number, size: number) => Promise<void> | undefined;
+}
+
+/** The result of a check that found nothing wrong. */
+export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['counts']> {
+  readonly origin: string;
+  readonly size: number;
+  /** The size of the saved checkpoint, if the log extends it. */
+  readonly extended: number | undefined;
+  /** Sentences that say what could not be checked. If there are any, the outcome is "incomplete". */
+  readonly incomplete: readonly string[];
+  /** Why the evidence lacks the account's older entries, if it does and has a good reason. */
+  readonly earlier: 'checked' | Expiry | undefined;
+  readonly acceptedLoss: string | undefined;
+  /** The server's own statement. Earlier versions made it only in the head, which no proof covers. */
+  readonly hasRefusedRows: boolean;
+  readonly saved: Saved;
+}
+
+/** Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant decides. */
+export class UnacceptedLoss extends TlogError {}
+
+const mismatch = (problem: string) => new TlogError('mismatch', problem);
+const decode = (proof: readonly string[]) => proof.map((hash) => Buffer.from(hash, 'base64'));
+
+/** Rejects with TlogError at the first thing that is wrong. */
+export async function checkLog(evidence: Evidence, expected: Expected): Promise<Verified> {
+  const records = evidence[Symbol.asyncIterator]();
+  const head = parseRecord(schemas.head, (await records.next()).value, 'the first record');
+  const { key, checkpoint } = verifyCheckpoint(head, expected);
+  let loss = acceptLoss(expected.saved && findRestore(head, checkpoint, expected.saved, key), expected);
+  const saved = loss === undefined ? expected.saved : undefined;
+  const extended = saved && requireExtends(head, checkpoint, openCheckpoint(saved.note, key));
+  // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
+  checkWitnesses(checkpoint.note, expected.witnesses);
+
+  const approvals = new ApprovalCheck(checkpoint, [head.Rules ?? [], head.EarlierRules ?? []].flat());
+  const chain = new DigestChain(head, saved, approvals, expected.accessKeyId);
+  const proof = await readEntries(records, chain, checkpoint.size, expected);
+  const { leaf, index, to, journal } = chain.end();
+  verifyInclusion(leaf, index, checkpoint, proof);
+  if (!chain.isFresh)
+    throw mismatch(
+      'the digests end before this check began: the checkpoint is stale, or a digest was withheld',
+    );
+  const earlier = explainBeginning(head, chain, journal);
+  loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
+  const incomplete = [
+    ...(earlier === 'unexplained' ? [unexplained(chain.tally)] : []),
+    ...chain.gaps.map(
+      ({ from, to }) => `The server has recorded a gap: calls from ${from} to ${to} may be missing.`,
+    ),
+    // With a saved state, a new log has already failed a check and been accepted.
+    ...(expected.saved || expected.acceptsLoss ? [] : describeNewLogs(chain.tally)),
+    ...approvals.end(expected.acceptsLoss),
+  ];
+  return {
+    ...chain.tally,
+    origin: checkpoint.origin,
+    size: checkpoint.size,
+    extended,
+    ...approvals.counts,
+    incomplete,
+    earlier: earlier === 'unexplained' ? undefined : earlier,
+    acceptedLoss: loss,
+    hasRefusedRows: chain.hasRefusedRows || head.HasRefusedRows === true,
+    saved: {
+      v: 1,
+      account: head.Account,
+      key: key.text,
+      note: head.Note,
+      digest: { leaf: leaf.toString('hex'), to },
+      replay: approvals.save(),
+    },
+  };
+}
+
+function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
+  const key = given ?? parseVerifierKey('log', saved?.key ?? head.LogKey);
+  const checkpoint = openCheckpoint(head.Note, key);
+  if (saved !== undefined && saved.account !== head.Account)
+    throw mismatch(`this is the log of account ${head.Account}, but the saved check was of ${saved.account}`);
+  return { key, checkpoint };
+}
+
+/** Returns the size of the old checkpoint. */
+function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {
+  if (old.size > checkpoint.size)
+    throw mismatch(
+      `the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`,
+    );
+  if (old.size < checkpoint.size && old.size !== head.OldSize)
+    throw new Failure(
+      'The export has no proof for the saved checkpoint. Export again, with the same --state.',
+    );
+  try {
+    verifyConsistency(old, checkpoint, old.size === checkpoint.size ? [] : decode(head.Consistency));
+  } catch (error) {
+    if (!(error instanceof TlogError && error.code === 'mismatch')) throw error;
+    throw mismatch(
+      `the ${old.size} entries of the last check are not all in the log any more: it was rewritten`,
+    );
+  }
+  return old.size;
+}
+
+/** Describes the restore, if the log is not the saved one. */
+function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: VerifierKey): string | undefined {
+  const old = openCheckpoint(saved.note, key);
+  if (old.origin === checkpoint.origin) return undefined;
+  const began = `the server began the new log ${checkpoint.origin}, as it does after a restore`;
+  try {
+    requireExtends(head, checkpoint, old);
+    return `${began}. It has all that your last check saw, but later entries may be lost`;
+  } catch (error) {
+    if (!(error instanceof TlogError)) throw error;
+    return `${began}. It lacks entries that your last check saw`;
+  }
+}
+
+/**
+ * Returns why the evidence lacks older entries, if it does. The head is not signed, so it can never explain that. Only
+ * the last digest can, or the saved check. Throws TlogError if the last digest shows that the server has those entries.
+ */
+function explainBeginning(
+  { First, From }: Head,
+  { missingBefore, isLinked, hasSkipped }: DigestChain,
+  journal: JournalState | undefined,
+): Verified['earlier'] | 'unexplained' {
+  // Earlier versions raised `First` for `--new`, and their digests say nothing about the journal.
+  const leftOut = From ?? First;
+  if (journal !== undefined && From !== undefined && First > journal.first)
+    throw mismatch(
+      `the server says that the entries before ${First} have expired, but its log says that it has all from ${journal.first} on`,
+    );
+  if (missingBefore === 0) return undefined;
+  if (isLinked && !hasSkipped && missingBefore <= leftOut) return 'checked';
+  return journal?.expiry && missingBefore <= journal.expiry.first ? journal.expiry : 'unexplained';
+}
+
+const unexplained = ({ since }: Tally): string =>
+  `Entries before ${since} are missing. The log records no retention that removed them, and no saved check covers them.`;
+
+const describeNewLogs = ({ restored, restoredTo, logAccepted }: Tally): readonly string[] => [
+  ...(restored
+    ? [
+        `The server was restored from a backup at ${restored}. Entries between ${restoredTo} and then may be lost.`,
+      ]
+    : []),
+  ...(logAccepted ? [`The operator began a new log at ${logAccepted}. Entries may have been removed.`] : []),
+];
+
+/** Describes the entries that expired since the last check, if there are any. */
+function findExpiry(
+  head: Head,
+  { isLinked, hasSkipped }: DigestChain,
+  { digest }: Saved,
+): string | undefined {
+  if (!isLinked && !hasSkipped) throw mismatch('the digests do not continue those of the last check');
+  if (!hasSkipped) return undefined;
+  return `the entries before ${beginOf(head)} have expired or were left out, but the last check ended at ${digest.to}`;
+}
+
+function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {
+  if (loss === undefined || acceptsLoss) return loss;
+  throw new UnacceptedLoss('mismatch', loss);
+}
+
+/** Returns the inclusion proof at the end of the evidence. */
+async function readEntries(
+  records: AsyncIterator<unknown>,
+  chain: DigestChain,
+  size: number,
+  { onEvent }: Expected,
+) {
+  for (let next = await records.next(); !next.done; next = await records.next()) {
+    if (isObject(next.value) && 'Inclusion' in next.value) {
+      if (!(await records.next()).done)
+        throw new TlogError('malformed', 'the evidence continues after its proof');
+      return decode(parseRecord(schemas.end, next.value, 'the proof').Inclusion);
+    }
+    const entry = parseRecord(schemas.entry, next.value, 'an entry');
+    const event = chain.add(entry);
+    if (event) await onEvent?.(event, entry.Index, size);
+  }
+  throw new TlogError('malformed', 'the evidence ends before its proof');
+}

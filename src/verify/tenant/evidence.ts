@@ -1,0 +1,81 @@
+/** The records from which a tenant verifies its log, and the file that keeps them: docs/internals/formats/evidence.md. */
+import { createReadStream } from 'node:fs';
+import Type, { type Static, type TSchema } from 'typebox';
+import { isObject } from '../../base/text/json.ts';
+import { parseAs, SchemaError } from '../../base/text/schema.ts';
+import { TlogError } from '../../base/tlog/merkle.ts';
+
+export const EVIDENCE_FORMAT = 'lockholm-log-export/1';
+
+const index = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+const text = (maxLength: number) => Type.String({ maxLength });
+const proof = Type.Array(text(44), { maxItems: 64 });
+
+export const schemas = {
+  head: Type.Object({
+    Format: Type.Literal(EVIDENCE_FORMAT),
+    Account: Type.String({ pattern: '^[0-9]{12}$' }),
+    Nonce: text(64),
+    Note: Type.String(),
+    LogKey: text(512),
+    First: index,
+    From: Type.Optional(index),
+    Earlier: Type.Array(Type.String()),
+    Rules: Type.Optional(text(64 * 1024)),
+    EarlierRules: Type.Optional(Type.Array(text(64 * 1024), { maxItems: 64 })),
+    HasRefusedRows: Type.Optional(Type.Boolean()),
+    OldSize: Type.Optional(index),
+    Consistency: proof,
+  }),
+  entry: Type.Object({ Index: index, Envelope: Type.String(), Body: Type.Optional(Type.String()) }),
+  end: Type.Object({ Inclusion: proof }),
+};
+
+export type Head = Static<typeof schemas.head>;
+export type Entry = Static<typeof schemas.entry>;
+/** A head, then each digest followed by the entries that it covers, and an end. None of it is trusted. */
+export type Evidence = AsyncIterable<unknown>;
+
+/** Throws TlogError unless the value has the schema. */
+export function parseRecord<Schema extends TSchema>(
+  schema: Schema,
+  value: unknown,
+  what: string,
+): Static<Schema> {
+  try {
+    return parseAs(schema, value);
+  } catch (error) {
+    throw error instanceof SchemaError
+      ? new TlogError('malformed', `${what} is malformed: ${error.message}`)
+      : error;
+  }
+}
+
+/** An entry takes at most 360 KiB. */
+const LINE_MAX = 1024 * 1024;
+
+export async function* readEvidence(path: string): Evidence {
+  let [rest, number] = ['', 0];
+  const malformed = (problem: string) =>
+    new TlogError('malformed', `line ${number + 1} of ${path} ${problem}`);
+  const parse = (line: string): unknown => {
+    try {
+      return JSON.parse(line);
+    } catch {
+      throw malformed('is not JSON');
+    }
+  };
+  for await (const chunk of createReadStream(path, 'utf8')) {
+    const lines = `${rest}${chunk}`.split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      const record = parse(line);
+      if (number === 0 && !(isObject(record) && record.Format === EVIDENCE_FORMAT))
+        throw new TlogError('malformed', `${path} was not written by lockholm audit export`);
+      yield record;
+      number += 1;
+    }
+    if (rest.length > LINE_MAX) throw malformed('is too long');
+  }
+  if (rest !== '') throw malformed('is incomplete');
+}

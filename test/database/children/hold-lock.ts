@@ -1,6 +1,0 @@
-/** Holds the lock of the folder until it is killed. */
-import { lockDataFolder } from '../../../src/platform/database/data-lock.ts';
-
-await lockDataFolder(process.argv[2] ?? '', 'lock');
-console.log('held');
-setInterval(() => {}, 1000);

@@ -1,0 +1,273 @@
+/** The client against one engine end in this process, where each fault can be placed exactly. */
+
+import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
+import { afterEach, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { Domain } from '../../../src/keys/engine/domain.ts';
+import {
+  helloHandler,
+  type Routes,
+  routesOf,
+  serveFront,
+} from '../../../src/keys/engine/front-connection.ts';
+import { fastLane } from '../../../src/keys/engine/lanes/fast.ts';
+import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
+import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
+import { EngineClient, type EngineClientOptions } from '../../../src/keys/engine/protocol/client.ts';
+import type { Lane } from '../../../src/keys/engine/protocol/ipc.ts';
+import type { EndedSession } from '../../../src/keys/engine/protocol/session-counters.ts';
+import { statusOf, toServiceError } from '../../../src/server/platform/api/errors.ts';
+import { kmsService } from '../../../src/server/services/kms/index.ts';
+import { createKey, keyBinding } from '../../support/bindings.ts';
+import { rounds, seeded } from '../../support/random.ts';
+
+const cleanups: (() => void)[] = [];
+afterEach(() => {
+  for (const cleanup of cleanups.splice(0)) cleanup();
+});
+const code = (expected: string) => (error: { code?: string }) => error.code === expected;
+const context = Buffer.alloc(4);
+const noLog = (): void => undefined;
+
+/** Both lanes on one domain; `serve` decides what stands at the engine's end of each new pair. */
+function setUp(options: Partial<EngineClientOptions> = {}, automatic = true) {
+  const domain = new Domain(() => undefined);
+  domain.setRootKey(Buffer.alloc(32, 1));
+  const routes: Record<Lane, Routes> = {
+    fast: routesOf({ hello: helloHandler('fast', domain), ...fastLane(domain) }),
+    slow: routesOf({ hello: helloHandler('slow', domain), ...slowLane(domain, async () => undefined) }),
+  };
+  const far: Partial<Record<Lane, Socket>> = {};
+  const lost: Lane[] = [];
+  const connect = async (lane: Lane, serve = (socket: Socket) => serveFront(socket, routes[lane], noLog)) => {
+    const [near, engineEnd] = await makePair();
+    cleanups.push(() => engineEnd.destroy());
+    far[lane] = engineEnd;
+    serve(engineEnd);
+    client.attach(lane, near);
+  };
+  const client: EngineClient = new EngineClient({
+    ...options,
+    onPairLost(lane) {
+      lost.push(lane);
+      if (automatic) void connect(lane);
+    },
+  });
+  cleanups.push(() => client.close());
+  const load = async (): Promise<void> => {
+    const { blob } = await client.call('createDomain', { dev: false });
+    await client.call('loadDomain', { blob });
+  };
+  return { client, connect, far, lost, load };
+}
+
+test('calls made before a socket pair exists are sent on the first one', async () => {
+  const { client, connect } = setUp();
+  const call = client.call('random', { length: 16 });
+  await connect('fast');
+  assert.equal((await call).value.length, 16);
+});
+
+test('a call is answered in time or fails as `unavailable`', async () => {
+  const { client } = setUp({ deadlineMs: 50 });
+  await assert.rejects(client.call('random', { length: 16 }), code('unavailable'));
+});
+
+test('pending calls are limited in number and in bytes', async () => {
+  const few = setUp({ maxPending: 2 }).client;
+  const kept = [few.call('random', { length: 1 }), few.call('random', { length: 1 })];
+  await assert.rejects(few.call('random', { length: 1 }), code('unavailable'));
+  const small = setUp({ maxPendingBytes: 100 }).client;
+  const large = { rows: [{ table: 'key', id: 'a', version: 1, content: Buffer.alloc(200) }] };
+  kept.push(small.call('authenticateRows', large) as never);
+  await assert.rejects(small.call('authenticateRows', large), code('unavailable'));
+  few.close();
+  small.close();
+  for (const call of kept) await assert.rejects(call, code('unavailable'));
+  await assert.rejects(few.call('random', { length: 1 }), code('unavailable'));
+});
+
+test('a message too large for a frame is refused without affecting others', async () => {
+  const { client, connect } = setUp();
+  await connect('fast');
+  const other = client.call('random', { length: 1 });
+  const rows = [{ table: 'key', id: 'a', version: 1, content: Buffer.alloc(1024 * 1024) }];
+  await assert.rejects(client.call('authenticateRows', { rows }), code('refused'));
+  assert.equal((await other).value.length, 1);
+});
+
+test('a reply too large for a frame is refused', async () => {
+  const { client, connect, load } = setUp();
+  await connect('slow');
+  await connect('fast');
+  await load();
+  // 33 bytes of MAC and 4 of length for each row of 24 bytes.
+  const rows = Array.from({ length: 40_000 }, () => ({
+    table: '',
+    id: '',
+    version: 1,
+    content: Buffer.alloc(0),
+  }));
+  await assert.rejects(client.call('authenticateRows', { rows }), code('refused'));
+});
+
+test('without a domain state, calls that need one fail immediately as sealed', async () => {
+  const { client, connect } = setUp();
+  await connect('fast');
+  await connect('slow');
+  const rows = [{ table: 'key', id: 'a', version: 1, content: Buffer.alloc(0) }];
+  await assert.rejects(client.call('authenticateRows', { rows }), code('sealed'));
+  await assert.rejects(client.call('describeDomain', {}), code('sealed'));
+});
+
+test('callers cannot send the hello message', async () => {
+  await assert.rejects(setUp().client.call('hello', {}), code('refused'));
+});
+
+test('a session ends with its socket pair and reports its last counters; dry runs are not counted', async () => {
+  const ended: EndedSession[] = [];
+  const { client, connect, load, far } = setUp({ onSessionEnd: (session) => ended.push(session) });
+  await connect('slow');
+  await connect('fast');
+  await load();
+  const [a, b] = [await createKey(client), await createKey(client)];
+  const encrypt = (key: typeof a) => client.call('encrypt', { ...key, plaintext: Buffer.of(1), context });
+  const { ciphertext } = await encrypt(a);
+  const session = client.sessionOf('encrypt');
+  await client.call('decrypt', { ...a, ciphertext, context, check: false });
+  await client.call('decrypt', { ...a, ciphertext, context, check: true });
+  await client.call('generateDataKey', { ...b, length: 1, context, withPlaintext: false });
+  await client.call('reEncrypt', {
+    sourceBinding: a.binding,
+    sourceToken: a.token,
+    ciphertext,
+    sourceContext: context,
+    destinationBinding: b.binding,
+    destinationToken: b.token,
+    destinationContext: context,
+  });
+  far.fast?.destroy();
+  assert.equal((await encrypt(a)).counter, 1, 'a new session counts from 1');
+  assert.notEqual(client.sessionOf('encrypt'), session);
+  assert.deepEqual(ended, [
+    {
+      session,
+      counters: new Map([
+        [a.materialId, 3],
+        [b.materialId, 2],
+      ]),
+    },
+  ]);
+  const last = client.sessionOf('encrypt');
+  client.close();
+  assert.deepEqual(ended[1], { session: last, counters: new Map([[a.materialId, 1]]) });
+});
+
+test('a new socket pair replaces a live one without requesting a third', async () => {
+  const ended: EndedSession[] = [];
+  const { client, connect, lost } = setUp({ onSessionEnd: (session) => ended.push(session) });
+  await connect('fast');
+  await client.call('random', { length: 1 });
+  const session = client.sessionOf('encrypt');
+  await connect('fast');
+  await client.call('random', { length: 1 });
+  assert.notEqual(client.sessionOf('encrypt'), session);
+  assert.deepEqual([ended.length, lost], [1, []]);
+});
+
+test('every call succeeds when socket pairs break at any point', async () => {
+  const { client, connect, load, far } = setUp();
+  await connect('slow');
+  await connect('fast');
+  await load();
+  const key = await createKey(client);
+  let running = true;
+  let answered = 0;
+  const users = Array.from({ length: 16 }, async (_, user) => {
+    for (let call = 0; running; call += 1) {
+      const plaintext = Buffer.from(`${user}/${call}`);
+      const { ciphertext } = await client.call('encrypt', { ...key, plaintext, context });
+      const opened = await client.call('decrypt', { ...key, ciphertext, context, check: false });
+      assert.equal(Buffer.from(opened.plaintext).toString(), `${user}/${call}`);
+      answered += 1;
+    }
+  });
+  for (let round = 0; round < 30; round += 1) {
+    await sleep(2);
+    far.fast?.destroy();
+  }
+  const before = answered;
+  const working = Promise.all(users);
+  while (answered === before) await Promise.race([sleep(5), working]);
+  running = false;
+  await working;
+});
+
+const garbage: readonly [string, Buffer][] = [
+  ['an empty frame', Buffer.from('00000000', 'hex')],
+  ['a huge frame', Buffer.from('ffffffff', 'hex')],
+  ['a reply of another kind', Buffer.from('00000005000000000e', 'hex')],
+  ['a hello cut short', Buffer.from('000000060000000001ff', 'hex')],
+  ['an unknown error', Buffer.from('0000000a000000000063' + '00000000', 'hex')],
+];
+for (const [name, bytes] of garbage) {
+  test(`${name} from the engine closes the socket pair, and calls continue on a new one`, async () => {
+    const { client, connect, lost } = setUp();
+    const call = client.call('random', { length: 8 });
+    await connect('fast', (socket) => {
+      socket.resume();
+      socket.write(bytes);
+    });
+    assert.equal((await call).value.length, 8);
+    assert.deepEqual(lost, ['fast']);
+  });
+}
+
+test('arbitrary bytes from a front get a reply or close its socket pair, and the engine survives', async () => {
+  const random = seeded('front garbage');
+  const logged: string[] = [];
+  const { client, connect } = setUp();
+  for (let round = 0; round < rounds(60); round += 1) {
+    const [near, far] = await makePair();
+    cleanups.push(() => near.destroy());
+    const ended = new Promise((resolve) => near.once('close', resolve));
+    near.on('error', () => undefined);
+    near.resume();
+    await connect('fast');
+    const hello = Buffer.from('00000005000000000' + '1', 'hex');
+    const domain = new Domain(() => undefined);
+    serveFront(far, routesOf({ hello: helloHandler('fast', domain), ...fastLane(domain) }), (event) =>
+      logged.push(event),
+    );
+    const body = random.bytes(random.below(60));
+    const head = Buffer.alloc(9);
+    head.writeUInt32BE(random.below(3) === 0 ? random.below(2 ** 31) : body.length + 5);
+    head[8] = random.below(45);
+    near.end(Buffer.concat([...(random.below(2) === 0 ? [hello] : []), head, body]));
+    await ended;
+  }
+  assert.equal((await client.call('random', { length: 4 })).value.length, 4);
+  assert.ok(logged.filter((event) => event === 'front-pair-closed').length > 20);
+  assert.equal(logged.includes('request-failed'), false);
+});
+
+test('generating an RSA key gets more time, and KMS reports a timeout as a 503', async (t) => {
+  let now = 0;
+  t.mock.method(performance, 'now', () => now);
+  const { client } = setUp();
+  const failed: string[] = [];
+  const create = (keySpec: string) =>
+    client.call('createMaterial', { binding: encodeBinding({ ...keyBinding, keySpec }) }).catch((thrown) => {
+      const error = toServiceError(thrown, kmsService.errors);
+      failed.push(`${keySpec} ${statusOf(error)} ${error.code}`);
+    });
+  const [rsa, symmetric] = [create('RSA_4096'), create('SYMMETRIC_DEFAULT')];
+  now = 39_000;
+  await symmetric;
+  assert.deepEqual(failed, ['SYMMETRIC_DEFAULT 503 DependencyTimeoutException']);
+  now = 41_000;
+  await rsa;
+  assert.equal(failed[1], 'RSA_4096 503 DependencyTimeoutException');
+});

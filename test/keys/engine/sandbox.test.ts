@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { engineFlags, startSandboxed } from '../../../src/base/processes/sandbox.ts';
+import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
+import { startEngines } from '../../support/engines.ts';
+import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
+
+const probe = join(import.meta.dirname, '../../support/sandbox-probe.ts');
+
+test('a running engine cannot open a file, socket, process, worker or database', async () => {
+  const flags = [...engineFlags(), ...probeFlags(probe)];
+  const stdio = ['ignore', 'ignore', 'inherit', 'ignore', 'ipc'] as const;
+  await assertAllRefused(startSandboxed(flags, [probe, 'fast'], [...stdio]));
+});
+
+test('the flags allow nothing but reading the source of an engine', () => {
+  const flags = engineFlags();
+  assert.deepEqual(flags.slice(0, 2), ['--permission', '--no-experimental-sqlite']);
+  const source = join(import.meta.dirname, '../../..');
+  assert.deepEqual(
+    flags.slice(2),
+    [
+      join(source, 'src/base'),
+      join(source, 'src/keys/algorithms'),
+      join(source, 'src/keys/engine'),
+      join(source, 'src/keys/seal/file'),
+      join(source, 'package.json'),
+      ...['curves', 'hashes', 'post-quantum', 'ciphers'].map((name) =>
+        join(source, 'node_modules', '@noble', name),
+      ),
+    ].map((path) => `--allow-fs-read=${path}`),
+  );
+});
+
+test('the supervisor starts its engines with these flags and an empty environment', {
+  skip: existsSync('/proc/self/cmdline') ? false : 'needs /proc',
+}, async () => {
+  // As an installed server has it: only a clone has a compile cache.
+  delete process.env.NODE_COMPILE_CACHE;
+  const engines = await startEngines();
+  try {
+    for (const lane of lanes) {
+      const process_ = join('/proc', String(engines.pid(lane)));
+      const [program, ...rest] = readFileSync(join(process_, 'cmdline'), 'utf8').split('\0');
+      const flags = engineFlags();
+      assert.equal(program, process.execPath);
+      assert.deepEqual(rest.slice(0, flags.length), flags);
+      assert.match(rest[flags.length] ?? '', /src\/keys\/engine\/main\.ts$/);
+      assert.equal(rest[flags.length + 1], lane);
+      const names = readFileSync(join(process_, 'environ'), 'utf8').split('\0').filter(Boolean);
+      assert.deepEqual(
+        names.map((entry) => entry.split('=')[0]).filter((name) => !name?.startsWith('NODE_CHANNEL_')),
+        [],
+      );
+    }
+  } finally {
+    await engines.stop();
+  }
+});

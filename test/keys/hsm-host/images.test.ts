@@ -1,0 +1,195 @@
+/** Images of clusters on other machines: docs/internals/formats/hsm-image.md. */
+import assert from 'node:assert/strict';
+import { createSecretKey } from 'node:crypto';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createIdentity, decryptBytes } from '../../../src/base/crypto/age.ts';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { routesOf } from '../../../src/base/wire/link.ts';
+import { formatBackupHeader } from '../../../src/keys/hsm/backup/header.ts';
+import { checkBackup, checkBackupHeader } from '../../../src/keys/hsm/client/backup.ts';
+import { headerOfBackup } from '../../../src/keys/hsm/client/backup-header.ts';
+import { HsmLink } from '../../../src/keys/hsm/protocol/link.ts';
+import { BackupFiles } from '../../../src/keys/hsm-host/backup-files.ts';
+import { readBackupTarget, writeBackupTarget } from '../../../src/keys/hsm-host/backup-target.ts';
+import { HostClient } from '../../../src/keys/hsm-host/client.ts';
+import type { HostedHsm } from '../../../src/keys/hsm-host/hosted-hsm.ts';
+import type { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
+import { Images } from '../../../src/keys/hsm-host/images.ts';
+import { toFront, toHost } from '../../../src/keys/hsm-host/messages.ts';
+import { connectToHost, HSM_HOST, serverIdentity } from '../../../src/keys/hsm-host/preshared-key.ts';
+import { ServerListener } from '../../../src/keys/hsm-host/server-listener.ts';
+import { imageRepository } from '../../../src/server/backup/image-repository.ts';
+import type { Backup } from '../../../src/server/backup/write/backup.ts';
+import type { StoredImage } from '../../../src/server/services/cloudhsm/images/image.ts';
+import { RemoteImages } from '../../../src/server/services/cloudhsm/images/remote-images.ts';
+import { SpareImages } from '../../../src/server/services/cloudhsm/images/spare-images.ts';
+import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
+import { temporaryFolder } from '../../server/operator/node.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
+import vectors from '../../vectors/hsm-image.json' with { type: 'json' };
+
+test('the image of the vectors needs its recovery key and its unlock code, and has its keys', async () => {
+  const image = Buffer.from(vectors.image, 'base64');
+  assert.equal(await decryptBytes(await createIdentity(), image), undefined);
+  assert.equal(await decryptBytes(vectors.recoveryKey, image.subarray(0, -1)), undefined);
+  assert.throws(() => checkBackup(image, vectors.unlockCode), { code: 'refused' });
+  const blob = Buffer.from((await decryptBytes(vectors.recoveryKey, image)) ?? []);
+  const { clusterId, keys, hasPassword } = checkBackup(blob, vectors.unlockCode);
+  assert.deepEqual({ clusterId, keys }, { clusterId: vectors.clusterId, keys: vectors.keys });
+  assert.deepEqual(
+    [await hasPassword('admin', vectors.password), await hasPassword('admin', 'other')],
+    [true, false],
+  );
+  const header = headerOfBackup(blob) ?? assert.fail();
+  assert.equal(checkBackupHeader(header, vectors.unlockCode).clusterId, vectors.clusterId);
+  assert.equal(headerOfBackup(header.subarray(0, -1)), undefined);
+});
+
+test('the file of the backup target has the lines of the vectors', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const file = join(folder.path, 'backup-target');
+  assert.deepEqual(await readBackupTarget(folder.path), { kind: 'none' });
+  assert.equal(vectors.targets.length, 3);
+  for (const { line, target } of vectors.targets) {
+    await writeFile(file, line);
+    const read = await readBackupTarget(folder.path);
+    assert.deepEqual(read, target);
+    await writeBackupTarget(folder.path, read);
+    assert.equal(await readFile(file, 'utf8'), line);
+  }
+  await writeFile(file, 'lockholm-hsm-backup-target-v1 recovery-key\n');
+  await assert.rejects(readBackupTarget(folder.path), /is damaged/);
+});
+
+test('a server gets no image from a host without a target, and stores no file on a tenant’s', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const files = new BackupFiles(folder.path);
+  await assert.rejects(new Images({ kind: 'none' }, files).make({} as HostedHsm), { code: 'not-allowed' });
+  const tenants = new Images({ kind: 'recovery-key', recipient: '' }, files);
+  const planted = { backupId: 'backup-22222222222', size: 1, offset: 0, part: Buffer.of(1) };
+  await assert.rejects(tenants.receive(planted), { code: 'not-allowed' });
+});
+
+test('a file of the backup folder is not replaced by another cluster with the same id', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const images = new Images({ kind: 'folder', folder: folder.path }, new BackupFiles(folder.path));
+  const { clusterId } = vectors;
+  const backupOf = (clusterCertificate: string, content: string) =>
+    Buffer.concat([
+      formatBackupHeader({ clusterId, clusterCertificate, wraps: [] }, createSecretKey(Buffer.alloc(32))),
+      Buffer.from(content),
+    ]);
+  await Promise.all([
+    images.copyToFolder(backupOf('the tenant’s', 'one key')),
+    images.copyToFolder(backupOf('the tenant’s', 'two keys')),
+    assert.rejects(images.copyToFolder(backupOf('the server’s', 'no key')), { code: 'refused' }),
+  ]);
+  assert.deepEqual(await readFile(join(folder.path, clusterId)), backupOf('the tenant’s', 'two keys'));
+});
+
+test('a host that speaks only version 3 is not asked for its target', async (t) => {
+  const key = Buffer.alloc(32, 1);
+  const [near, far] = await makePair();
+  const { identify } = toHost;
+  const routes = routesOf({ identify }, { identify: () => ({ machine: 'earlier' }) });
+  const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
+  const kind = { command: HSM_HOST.command, noun: HSM_HOST.noun, version: 3 };
+  const listener = new ServerListener({
+    kind,
+    key,
+    log: () => undefined,
+    requestPair: () => listener.join(near),
+  });
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 });
+  const client = new HostClient({ requestPair: () => undefined, machine: 'tenants' });
+  t.after(() => {
+    for (const each of [client, host, listener]) each.close();
+  });
+  client.attach(
+    await connectToHost({ host: '127.0.0.1', port }, { psk: key, identity: serverIdentity('server') }),
+  );
+  assert.equal(await waitFor('the machine', async () => client.machineId), 'earlier');
+  assert.equal(client.backupTarget.kind, 'none');
+});
+
+/** A cluster on a machine with a recovery key, whose host answers every request with `call`. */
+function remoteCluster(call: () => Promise<never>) {
+  const host = {
+    isLeading: true,
+    find: () => ({ backupTarget: { kind: 'recovery-key', recipient: 'age1' } }),
+    state: () => 'active',
+    status: () => ({ changes: 1 }),
+    call,
+  } as unknown as HsmHosts;
+  const images = new RemoteImages({ host, clock: { now: () => 0 } });
+  images.repository = {
+    images: [],
+    refusesInOutage: true,
+    isFailing: false,
+    isOnDataDisk: false,
+    read: async () => undefined,
+    wake: () => undefined,
+  };
+  const hsms = [{ id: 'hsm-a', state: 'ACTIVE' }];
+  return {
+    images,
+    cluster: { id: 'cluster-a', state: 'ACTIVE', elsewhere: 'm', hsms } as unknown as ClusterRecord,
+  };
+}
+
+test('a machine that never answers delays no point of the repository', async () => {
+  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  for (const _ of [1, 2]) assert.equal(await images.take(cluster, undefined, () => assert.fail()), undefined);
+});
+
+test('a new key is refused if its machine fails before the image is made', async () => {
+  const { images, cluster } = remoteCluster(() => Promise.reject(new Error('lost')));
+  await assert.rejects(images.awaitImage(cluster), { code: 'KMSInternalException' });
+});
+
+test('a repository that lacks the image of a lost machine, or has an earlier one, gets the spare', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  const [file, clock] = [join(folder.path, cluster.id), { now: () => 10 }];
+  const { image, bytes } = vectors.spare;
+  const stored = { ...image, copy: 'earlier' } as StoredImage;
+  await new SpareImages(folder.path, clock).update(cluster.id, stored, async () => Buffer.from(bytes));
+  assert.equal(await readFile(file, 'utf8'), vectors.spare.file);
+  const copyAfterRestart = async (known?: StoredImage) => {
+    images.spares = new SpareImages(folder.path, clock);
+    const taken = await images.take(cluster, known, async (each, content) => ({
+      ...each,
+      copy: `${content}`,
+    }));
+    return taken?.copy;
+  };
+  assert.equal(await copyAfterRestart(), bytes);
+  assert.equal(await copyAfterRestart({ ...stored, created: 1 }), bytes);
+  assert.equal(await copyAfterRestart(stored), 'earlier');
+  await writeFile(file, `${vectors.spare.file}damage`);
+  assert.equal(await copyAfterRestart(), undefined);
+  assert.match(images.whyNotBackedUp({ ...cluster, hsms: [] }) ?? '', /has no image/);
+
+  const unencrypted = { ...stored, remote: { target: 'server', machine: 'm' } } as const;
+  await images.spares?.update(cluster.id, unencrypted, async () => Buffer.from(bytes));
+  assert.deepEqual(await readdir(folder.path), []);
+});
+
+test('an account can wait for only two reads of images, and the others take turns with it', async () => {
+  const disk = Promise.withResolvers<void>();
+  const backup = { read: () => disk.promise } as unknown as Backup;
+  const { read } = imageRepository(backup, Boolean, Boolean);
+  const order: string[] = [];
+  const ask = (account: string) => read(account, 'copy', 0, 1).then(() => order.push(account));
+  const reads = ['first', 'greedy', 'greedy', 'modest'].map(ask);
+  const refused = assert.rejects(ask('greedy'), { code: 'ThrottlingException' });
+  disk.resolve();
+  await Promise.all([refused, ...reads]);
+  assert.deepEqual(order, ['first', 'greedy', 'modest', 'greedy']);
+});

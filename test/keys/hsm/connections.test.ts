@@ -1,0 +1,247 @@
+/** The connections of an HSM in this process: first those of clients, then those of other members. */
+import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
+import { once } from 'node:events';
+import { syncBuiltinESMExports } from 'node:module';
+import { type AddressInfo, createServer } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
+import { ClientConnections } from '../../../src/keys/hsm/client-connections.ts';
+import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
+import { PeerLinks } from '../../../src/keys/hsm/members/peer-links.ts';
+import { createPeerLinkHandlers, type ReplicaHooks } from '../../../src/keys/hsm/members/replica.ts';
+import { diskFull } from '../../../src/keys/hsm/protocol/errors.ts';
+import { PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
+import { MAX_SESSIONS } from '../../../src/keys/hsm/protocol/values.ts';
+import { isPassword, noPassword } from '../../../src/keys/hsm/users/passwords.ts';
+import { activeHsm, FAST_PASSWORD, failStoreAt, newHsm, OTHER_HSM } from '../../support/hsm-calls.ts';
+import { customerCa } from '../../support/hsm-interruptions.ts';
+import { UntrustedPeer } from '../../support/untrusted-peer.ts';
+
+const ALICE = { user: 'alice', password: FAST_PASSWORD, alone: false };
+const CLOSED = { code: 'unavailable', message: 'the connection is closed' };
+const { machine, hsm, call, generate } = await activeHsm();
+await call('createUser', { ...ALICE, role: 1 });
+
+async function connect(t: TestContext, clients = new ClientConnections(machine, () => undefined)) {
+  const server = createServer({ pauseOnConnect: true }, (socket) => clients.attach(socket));
+  t.after(() => {
+    clients.setPaused(true);
+    server.close();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return HsmConnection.connect({
+    address: { host: '127.0.0.1', port: (server.address() as AddressInfo).port },
+    trust: { anchor: customerCa().certificate, allowLocked: true },
+  });
+}
+
+test('a paused HSM accepts no client', async (t) => {
+  const clients = new ClientConnections(machine, () => undefined);
+  clients.setPaused(true);
+  await assert.rejects(connect(t, clients), { code: 'unavailable' });
+});
+
+test('a connection gets one challenge and one login', async (t) => {
+  const client = await connect(t);
+  await client.call('beginCodeProof', {});
+  await assert.rejects(client.call('beginCodeProof', {}), /already requested/);
+  await client.call('login', ALICE);
+  await assert.rejects(client.call('login', { ...ALICE, password: 'a guess' }), /is already logged in/);
+});
+
+test('logins are limited', async (t) => {
+  t.mock.getter(machine.sessions, 'size', () => MAX_SESSIONS);
+  await assert.rejects((await connect(t)).call('login', ALICE), { code: 'busy' });
+});
+
+test('two passwords are hashed at a time, 128 wait, and the next is refused', async (t) => {
+  const { mock } = t.mock.method(crypto, 'scrypt', (...args: unknown[]) =>
+    setImmediate(args.at(-1) as (error: null, hash: Buffer) => void, null, Buffer.alloc(32)),
+  );
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  const guess = () => isPassword('a guess', noPassword());
+  const accepted = Array.from({ length: 130 }, guess);
+  assert.equal(mock.callCount(), 2);
+  await assert.rejects(guess, { code: 'busy' });
+  await Promise.all(accepted);
+});
+
+test('an idle connection is closed unless it has logged in', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const [anonymous, alice] = [await connect(t), await connect(t)];
+  await anonymous.call('info', {});
+  await alice.call('login', ALICE);
+  t.mock.timers.tick(15_000);
+  await assert.rejects(anonymous.call('info', {}), CLOSED);
+  await alice.call('info', {});
+});
+
+test("an application's request waits for its turn and ends with its login, but a key store's does not wait", async (t) => {
+  const client = await connect(t);
+  await client.call('login', ALICE);
+  // The three requests are sent in one write.
+  await Promise.all([
+    assert.rejects(client.call('findObjects', { template: [] }), /the login has ended/),
+    client.call('random', { length: 1 }),
+    client.call('logout', {}),
+  ]);
+});
+
+test('a list of more than 1,024 items is refused', async (t) => {
+  const client = await connect(t);
+  await client.call('login', ALICE);
+  await assert.rejects(client.call('dropObjects', { handles: Array(1025).fill('') }), /at most 1,024 items/);
+});
+
+test('on a nearly full disk a user can be deleted, but not created', async (t) => {
+  const client = await connect(t);
+  await client.call('login', { ...ALICE, user: 'admin' });
+  const bob = { user: 'bob', password: FAST_PASSWORD, role: 1 };
+  await client.call('createUser', bob);
+  failStoreAt(t, 'requireSpace');
+  await client.call('deleteUser', bob);
+  await assert.rejects(client.call('createUser', bob), { code: 'full' });
+});
+
+test('a locked HSM refuses a storage key of the wrong size', async (t) => {
+  const { local } = await activeHsm();
+  local.machine.stop();
+  const locked = await newHsm(local.plan).start();
+  const client = await connect(t, new ClientConnections(locked.machine, () => undefined));
+  await assert.rejects(client.call('finishUnlock', { key: Buffer.alloc(16) }), /has 32 bytes/);
+});
+
+const handlersWith = (hooks: Partial<ReplicaHooks> = {}) =>
+  createPeerLinkHandlers({
+    ids: machine.place,
+    isJoining: () => false,
+    identity: () => machine.identity,
+    hsm: () => hsm,
+    join: () => assert.fail('the HSM has joined'),
+    received: () => undefined,
+    caughtUp: () => undefined,
+    rolledBack: () => undefined,
+    lost: () => undefined,
+    ...hooks,
+  });
+
+/** Returns links and a member for them. Revoking its approval closes nothing, so each step has to check for itself. */
+function linksWithPeer(t: TestContext) {
+  const peer = new UntrustedPeer(OTHER_HSM, machine.place.clusterId);
+  const approved = t.mock.fn((): Buffer | undefined => peer.identity);
+  const hooks = { rolledBack: t.mock.fn(), lost: t.mock.fn() };
+  const handlers = { ...handlersWith(hooks), approved };
+  const log = t.mock.fn();
+  const links = new PeerLinks(handlers, log);
+  t.after(() => links.close());
+  return {
+    ...hooks,
+    peer,
+    links,
+    log,
+    handlers,
+    attach: () => peer.connect({ send: (_, socket) => links.attach(socket, OTHER_HSM, true) }),
+    revoke: () => approved.mock.mockImplementation(() => undefined),
+  };
+}
+
+const HELLO = { ...machine.place, hsmId: OTHER_HSM, version: PEER_VERSION, joining: true, held: [] };
+const SENDER = { hsmId: OTHER_HSM, identity: Buffer.alloc(0) };
+const REMOVAL = { origin: OTHER_HSM, sequence: 1, clock: 1000, removed: true, content: Buffer.alloc(0) };
+
+test('an HSM that is not approved is disconnected before any message', async (t) => {
+  const { peer, attach, revoke } = linksWithPeer(t);
+  revoke();
+  await attach();
+  await assert.rejects(peer.meet(0), CLOSED);
+});
+
+test('a peer must name the expected HSM and cluster, and prove that it has joined this one', async (t) => {
+  const { peer, attach } = linksWithPeer(t);
+  await attach();
+  for (const other of [{ hsmId: 'hsm-other' }, { clusterId: 'cluster-other' }])
+    await assert.rejects(peer.link.call('meet', { ...HELLO, ...other }), /not the expected HSM/);
+  await assert.rejects(peer.link.call('meet', { ...HELLO, joining: false }), CLOSED);
+  assert.equal(peer.came, 0);
+});
+
+test('a member can report a rollback, but an HSM of another cluster cannot', async (t) => {
+  const { peer, attach, rolledBack } = linksWithPeer(t);
+  await attach();
+  const ahead = { ...HELLO, held: [{ origin: machine.place.hsmId, sequence: 1000 }] };
+  await assert.rejects(peer.link.call('meet', ahead), /was rolled back/);
+  await assert.rejects(peer.link.call('meet', { ...ahead, joining: false }), CLOSED);
+  assert.equal(rolledBack.mock.callCount(), 1);
+});
+
+test('a peer gets no change before its first message, or after it has lost its approval', async (t) => {
+  const { peer, links, attach, revoke, lost } = linksWithPeer(t);
+  await attach();
+  await peer.met;
+  await links.broadcast();
+  assert.equal(peer.came, 0);
+  revoke();
+  const outcome = Promise.withResolvers<string>();
+  lost.mock.mockImplementation(() => void outcome.resolve('disconnected'));
+  peer.onChanges = () => outcome.resolve('got changes');
+  await Promise.allSettled([peer.meet()]);
+  assert.equal(await outcome.promise, 'disconnected');
+});
+
+test('the changes of a peer that has lost its approval are not applied', async (t) => {
+  const { peer, attach, revoke } = linksWithPeer(t);
+  await attach();
+  await peer.met;
+  revoke();
+  const changes = [{ ...REMOVAL, kind: kinds.user.number, id: 'alice' }];
+  await assert.rejects(peer.link.call('changes', { changes }), CLOSED);
+  assert.ok(hsm.vault.get('user', 'alice'));
+});
+
+test('an unexpected error in applying changes closes the link, and is logged', async (t) => {
+  const { peer, attach, handlers, log } = linksWithPeer(t);
+  handlers.receive = () => {
+    throw new TypeError('a defect');
+  };
+  await attach();
+  await assert.rejects(peer.link.call('changes', { changes: [] }), CLOSED);
+  assert.equal(log.mock.calls[0]?.arguments[0], 'peer-request-failed');
+});
+
+test('a new link replaces the old one without losing the member', async (t) => {
+  const { peer, attach, lost } = linksWithPeer(t);
+  await attach();
+  await peer.met;
+  const old = peer.link;
+  await attach();
+  t.after(() => peer.link.close());
+  await peer.meet();
+  await assert.rejects(old.call('meet', HELLO), CLOSED);
+  assert.equal(lost.mock.callCount(), 0);
+});
+
+test('an HSM without keys trusts no certificate, and applies no change', () => {
+  const handlers = handlersWith({ hsm: () => undefined });
+  assert.equal(handlers.isCertified(SENDER.identity, []), false);
+  assert.throws(() => handlers.receive([], SENDER), { code: 'state' });
+});
+
+test('a member can neither remove the cluster nor undo its activation', () => {
+  const removal = { ...REMOVAL, kind: kinds.cluster.number, id: 'cluster' };
+  const content = encodeValue('cluster', { ...hsm.cluster, unlockKey: Buffer.alloc(0) });
+  for (const change of [removal, { ...removal, removed: false, content }])
+    assert.throws(() => handlersWith().receive([change], SENDER), /only an activated cluster/);
+});
+
+test('the deletion of a key is not acknowledged while its record is still on the disk', async (t) => {
+  const change = { ...REMOVAL, kind: kinds.key.number, id: await generate('data') };
+  t.mock.method(hsm.vault.store.log, 'overwrite', () => {
+    throw diskFull();
+  });
+  assert.throws(() => handlersWith().receive([change], SENDER), /too full to erase a key/);
+});

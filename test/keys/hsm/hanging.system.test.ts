@@ -1,0 +1,81 @@
+/** An HSM that stops answering without closing its connections, as when a network drops packets. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { certificateFingerprint, parseCertificate } from '../../../src/keys/hsm/protocol/chain.ts';
+import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
+import { type KeyStoreRecord, KMS_USER } from '../../../src/server/services/kms/key-store.ts';
+import { eraseKey } from '../../../src/server/services/kms/key-stores/cloudhsm/erase-key.ts';
+import { StorePool } from '../../../src/server/services/kms/key-stores/cloudhsm/pool.ts';
+import { TestApplication, u32 } from '../../cli/hsm-bridge/application.ts';
+import { bridgeTo } from '../../cli/hsm-bridge/cluster.ts';
+import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+
+const cluster = new TestCluster();
+const first = await cluster.active();
+const password = 'kms-password';
+await (await cluster.login(first, ADMIN)).call('createUser', { user: KMS_USER, password, role: 1 });
+const second = await cluster.join(first, 'hsm-second23456');
+const { clusterId } = cluster;
+const trustAnchor = cluster.ca.certificate;
+const clusterCertificate = certificateFingerprint(
+  parseCertificate((await first.describe()).clusterCertificate),
+);
+const store = { clusterId, clusterCertificate, trustAnchor } as KeyStoreRecord;
+const hsms = cluster.hsms.map(({ plan, address }) => ({ id: plan.hsmId, zone: '', address, serves: true }));
+const lost: string[] = [];
+const found = { id: clusterId, state: 'ACTIVE', trustAnchor, clusterCertificateFingerprint: '', hsms, lost };
+const ignore = () => undefined;
+const pool = new StorePool({
+  store,
+  password,
+  clusters: { find: async () => found, awaitBackup: async () => undefined },
+  warn: ignore,
+  refused: ignore,
+});
+after(() => {
+  pool.close();
+  return cluster.remove();
+});
+const NEW_KEY = { label: 'k', usage: keyUsages.indexOf('kms'), extractable: false };
+
+test('a key of a key store is not erased everywhere while a lost HSM may have it', async () => {
+  const isErasedEverywhere = async () => {
+    const { key } = await pool.run(({ connection }) => connection.call('generateKey', NEW_KEY));
+    const material = { store, handle: key.handle };
+    return (await eraseKey(material, { pool: async () => pool }, ignore))?.everywhere;
+  };
+  assert.equal(await isErasedEverywhere(), true);
+  lost.push('hsm-lost2345678');
+  assert.equal(await isErasedEverywhere(), false);
+});
+
+test('the bridge, a key store and a member all give up on a hanging HSM, which catches up later', async () => {
+  await using app = new TestApplication(bridgeTo(cluster).cluster);
+  const session = await app.login();
+  const alice = await cluster.login(second);
+  const usersOfPool = () =>
+    Promise.all(
+      hsms.map(() => pool.run(({ connection, hsmId }) => connection.call('info', {}).then(() => hsmId))),
+    );
+  await cluster.until(async () => new Set(await usersOfPool()).size === 2, 'the store uses both HSMs');
+
+  process.kill(first.pid, 'SIGSTOP');
+  const [used, created] = await Promise.all([
+    usersOfPool(),
+    refusal(alice.call('generateKey', NEW_KEY)),
+    app.call('C_GenerateRandom', session, u32(8)),
+  ]);
+  assert.deepEqual(used, [second.plan.hsmId, second.plan.hsmId]);
+  assert.equal(created, 'members-down');
+  assert.deepEqual((await second.describe()).online, []);
+
+  process.kill(first.pid, 'SIGCONT');
+  await cluster.pair(first, second);
+  await cluster.live(second, first.plan.hsmId);
+  const { key } = await alice.call('generateKey', NEW_KEY);
+  const { keys } = await (await cluster.login(first)).call('findKeys', { label: '', after: '', limit: 10 });
+  assert.deepEqual(
+    keys.map(({ handle }) => handle),
+    [key.handle],
+  );
+});

@@ -1,0 +1,121 @@
+/** A hostile server chooses the peers of an HSM that joins, so it can make that HSM join a cluster of its own. */
+import assert from 'node:assert/strict';
+import type { KeyObject } from 'node:crypto';
+import { once } from 'node:events';
+import { test } from 'node:test';
+import { connect } from 'node:tls';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { routesOf } from '../../../src/base/wire/link.ts';
+import { newKey, selfSigned, spkiOfKey } from '../../../src/keys/hsm/certificates.ts';
+import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
+import { createPeerLinkHandlers, type ReplicaHooks } from '../../../src/keys/hsm/members/replica.ts';
+import { HsmLink } from '../../../src/keys/hsm/protocol/link.ts';
+import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../../src/keys/hsm/protocol/peer-messages.ts';
+import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import type { HostedHsm } from '../../support/hsm-host.ts';
+import { copyVault } from '../../support/hsm-vault.ts';
+
+/** Connects to an HSM as its peer `hsmId`. Resolves when the HSM has greeted it. */
+async function linkTo(hsm: HostedHsm, hsmId: string, key: KeyObject) {
+  const [near, far] = await makePair();
+  hsm.send({ type: 'peer', hsmId, server: true }, near);
+  const socket = connect({
+    socket: far,
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
+    cert: selfSigned(key, { clusterId: hsm.plan.clusterId, hsmId }),
+    ALPNProtocols: [PEER_ALPN],
+    rejectUnauthorized: false,
+  });
+  await once(socket, 'secureConnect');
+  const met = Promise.withResolvers<void>();
+  const meet = () => {
+    met.resolve();
+    return {};
+  };
+  const routes = routesOf(peerMessages, { meet, changes: () => ({}), caughtUp: () => ({}) });
+  const link = new HsmLink(socket, peerMessages, { routes, pauseWhenBlocked: false });
+  await met.promise;
+  return link;
+}
+
+test('an HSM that joins one cluster while another sends it keys takes no more from that one', async (t) => {
+  const planted = new TestCluster();
+  t.after(() => planted.remove());
+  const hostile = await planted.active({ mode: 'unattended' });
+  const lured = planted.hsm('hsm-lured234567', { bootstrap: 'join' });
+  await lured.start();
+  const [admin, realKey] = [await planted.login(hostile, ADMIN), newKey()];
+  await admin.call('approveMember', { hsmId: 'hsm-real2345678', identity: spkiOfKey(realKey) });
+  await admin.call('approveMember', { hsmId: lured.plan.hsmId, identity: (await lured.describe()).identity });
+  const vault = copyVault(hostile);
+  const real = await linkTo(lured, 'hsm-real2345678', realKey);
+  const forged = await linkTo(lured, hostile.plan.hsmId, vault.get('identity', 'identity')?.key ?? realKey);
+  // This clock overflows when the HSM stores the positions, just after it has joined.
+  const clock = Number.MAX_SAFE_INTEGER - 1;
+  const changes = vault.changesMissingFrom(new Map()).map((change) => ({ ...change, clock }));
+  await forged.call('changes', { changes });
+  const held = [{ origin: 'hsm-other234567', sequence: 1 }];
+  assert.notEqual(await refusal(forged.call('caughtUp', { held })), 'done');
+  assert.equal((await lured.describe()).state, 'active');
+  assert.equal(await refusal(real.call('changes', { changes: [] })), 'unavailable');
+});
+
+test('an approved HSM that has joined another cluster gets no keys', async (t) => {
+  const [real, planted] = [new TestCluster(), new TestCluster()];
+  t.after(() => Promise.all([real.remove(), planted.remove()]));
+  const [member, hostile] = await Promise.all([real.active(), planted.active({ hsmId: 'hsm-hostile2345' })]);
+  await (await real.login(member)).call('generateKey', { label: 'secret', usage: 0, extractable: false });
+  const lured = await planted.join(hostile, 'hsm-lured234567');
+  for (const [cluster, by, approved] of [
+    [planted, lured, member],
+    [real, member, lured],
+  ] as const) {
+    const { identity } = await approved.describe();
+    await (await cluster.login(by, ADMIN)).call('approveMember', { hsmId: approved.plan.hsmId, identity });
+  }
+  let isRefused = false;
+  member.onPeerLost = () => {
+    isRefused = true;
+  };
+  await real.pair(member, lured);
+  await real.until(async () => isRefused || (await lured.describe()).keys > 0, 'an outcome');
+  assert.equal((await lured.describe()).keys, 0);
+  assert.ok(!(await member.describe()).members.includes(hostile.plan.hsmId));
+});
+
+test('the id of a former member does not spare an HSM the proof that it joined this cluster', async (t) => {
+  const real = new TestCluster();
+  t.after(() => real.remove());
+  const [member, hsmId, key] = [await real.active(), 'hsm-former23456', newKey()];
+  const former = await real.join(member, hsmId);
+  const admin = await real.login(member, ADMIN);
+  await admin.call('replaceClusterKey', {});
+  await former.kill();
+  await admin.call('approveMember', { hsmId, identity: spkiOfKey(key) });
+  const link = await linkTo(member, hsmId, key);
+  const hello = { version: PEER_VERSION, clusterId: real.clusterId, hsmId, joining: false, held: [] };
+  assert.equal(await refusal(link.call('meet', hello)), 'unavailable');
+});
+
+test('an HSM refuses to join a cluster that is not activated', async () => {
+  const handlers = createPeerLinkHandlers({ isJoining: () => true } as ReplicaHooks);
+  const none = Buffer.alloc(0);
+  const receive = async (unlockKey: Buffer) => {
+    const texts = { csr: '', certificate: '', trustAnchor: '' };
+    const cluster = { ...texts, key: newKey(), unlockKey, formerUnlockKey: none, mode: 0, tamperAnswer: 0 };
+    const change = {
+      kind: kinds.cluster.number,
+      id: 'cluster',
+      origin: 'a',
+      sequence: 1,
+      clock: 1,
+      removed: false,
+    };
+    await handlers.receive([{ ...change, content: encodeValue('cluster', cluster) }], {
+      hsmId: 'a',
+      identity: none,
+    });
+  };
+  await receive(Buffer.alloc(32, 1));
+  await assert.rejects(receive(none), /only an activated cluster/);
+});

@@ -1,0 +1,122 @@
+/** Which content a backup copies, which it records as lost, and which failures make it try again. */
+
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Gmac } from '../../../src/base/crypto/gcm.ts';
+import { segmentId, segmentTable } from '../../../src/server/backup/nodes/records.ts';
+import { openArchive, readRecords } from '../../../src/server/backup/repository/archive.ts';
+import { copyName } from '../../../src/server/backup/repository/repository.ts';
+import { captureTable } from '../../../src/server/backup/volumes/capture.ts';
+import { ContentWriter } from '../../../src/server/backup/write/content.ts';
+import { JournalSegments } from '../../../src/server/backup/write/journal-segments.ts';
+import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
+import type { Row } from '../../../src/server/platform/database/contract.ts';
+import { MissingObject } from '../../../src/server/services/s3/index.ts';
+import { withFaults } from '../../support/faults.ts';
+import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
+import { event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
+import { failWith, ignore, memoryRows, memoryServer, rowOf } from './in-memory.ts';
+
+const BYTES = Buffer.from('sealed');
+const generation = 'a'.repeat(32);
+const gmac = new Gmac().update(BYTES).digest();
+const small = { path: 'objects/packs/1', range: { at: 0, size: BYTES.length }, generation, gmac };
+const large = { path: `objects/aa/${generation}`, sizes: { min: 1, max: 9 }, gmac };
+const outage = new BucketError('unavailable', 'the store is down');
+const lost = { lost: 1, lostRows: ['note a'] };
+
+/** `read` stands for every object of the bucket. */
+function setUp(read: () => Promise<Buffer> = async () => BYTES) {
+  const server = memoryServer();
+  const { source, repository } = server;
+  source.bucket = { locate: () => ({ readSmall: read, open: async () => ({ fill: read, close: ignore }) }) };
+  async function write(rows: Iterable<Row>) {
+    const { lost, lostRows } = await new ContentWriter(repository, source, 'content/1', true).write(rows);
+    return lost === 0 ? 'complete' : { lost, lostRows };
+  }
+  return { ...server, write };
+}
+
+for (const [size, ref] of Object.entries({ small, large })) {
+  const row = rowOf('note', ref);
+
+  test(`a ${size} object is lost if its bucket lacks or changes it, but not in an outage`, async () => {
+    assert.equal(await setUp().write([rowOf('key', {}), row]), 'complete');
+    assert.deepEqual(await setUp(failWith(new MissingObject())).write([row]), lost);
+    assert.deepEqual(await setUp(async () => Buffer.from('forged')).write([row]), lost);
+    await assert.rejects(setUp(failWith(outage)).write([row]), outage);
+  });
+
+  test(`${size} objects are copied while rows are still read, so that memory does not grow with them`, async () => {
+    const rows = Array<Row>(5000).fill(row).values();
+    await assert.rejects(setUp(failWith(outage)).write(rows), outage);
+    assert.equal(rows.next().done, false);
+  });
+}
+
+test('an object that the repository has does not need the bucket', async () => {
+  const { source, repository, write } = setUp();
+  await repository.copy(copyName(large.path), BYTES);
+  source.bucket = { locate: () => assert.fail('the bucket is asked') };
+  assert.equal(await write([rowOf('note', large)]), 'complete');
+});
+
+test('the parts of an object are copied, and its list is lost only if it is unreadable for good', async () => {
+  const rows = [rowOf('note', { ...small, isList: true })];
+  const [whole, broken] = [setUp(), setUp()];
+  whole.source.listedFiles = async () => [{ ...large, range: 'whole', isList: false }];
+  assert.equal(await whole.write(rows), 'complete');
+  const index = readRecords(whole.repository, await openArchive(whole.repository, 'content/1'));
+  assert.deepEqual(await Array.fromAsync(index, ([[kind]]) => kind), ['list', 'file']);
+  for (const error of [outage, Object.assign(new Error('busy'), { syscall: 'open', code: 'EMFILE' })]) {
+    broken.source.listedFiles = failWith(error);
+    await assert.rejects(broken.write(rows), error);
+  }
+  broken.source.listedFiles = failWith(new MissingObject());
+  assert.deepEqual(await broken.write(rows), lost);
+});
+
+test('a volume whose manifest is gone is lost', async () => {
+  const { source, write } = setUp();
+  source.tableNamed = () => captureTable.as<object>();
+  source.captures.readManifest = ignore;
+  const capture = rowOf(captureTable.name, { id: 'backup-a', disk: 'vol-a' });
+  assert.deepEqual(await write([capture]), { lost: 1, lostRows: ['vol-a'] });
+});
+
+async function setUpJournal(t: TestContext) {
+  const closing = new AsyncDisposableStack();
+  t.after(() => closing.disposeAsync());
+  const journal = await openJournal(await temporaryFolder(t), { node: NODE });
+  closing.defer(() => journal.close());
+  for (let count = 0; count < 3; count++) await journal.append(event());
+  const close = t.mock.fn(ignore);
+  const store = { cut: async () => ({ rows: { close } as never, journal: journal.store }) };
+  return { journal, close, parts: { store, journal, rows: memoryRows(), authenticator } };
+}
+
+test('a point has the entries since the last one, in one range for each file', async (t) => {
+  const segments = new JournalSegments((await setUpJournal(t)).parts);
+  const { ranges, extent } = await segments.cut();
+  const afterHeaders = (await Array.fromAsync(ranges())).filter(({ at }) => at > 0);
+  assert.deepEqual(
+    afterHeaders.map(({ at, bytes }) => at + bytes.length),
+    [extent.last.log, extent.last.bodies],
+  );
+  assert.deepEqual(await Array.fromAsync(ranges(extent)), []);
+});
+
+test('later entries do not take the place of one that expires after the cut', async (t) => {
+  const { journal, parts } = await setUpJournal(t);
+  const expired = withFaults(journal, { read: () => journal.read(1) });
+  const { ranges } = await new JournalSegments({ ...parts, journal: expired }).cut();
+  await journal.append(event());
+  await assert.rejects(Array.fromAsync(ranges()), /entry 0 of the audit log has expired/);
+});
+
+test('a cut fails and is closed if the row of the first segment is gone', async (t) => {
+  const { parts, close } = await setUpJournal(t);
+  await parts.rows.commit(segmentTable.insert(segmentId(1), { version: 1, previous: '00'.repeat(32) }));
+  await assert.rejects(new JournalSegments(parts).cut(), /no segment that begins at entry 0/);
+  assert.equal(close.mock.callCount(), 1);
+});

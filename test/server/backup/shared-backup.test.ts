@@ -1,0 +1,221 @@
+/** How a node starts its backup and waits for the leader's. Two caches of one store stand for the two. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { after, beforeEach, type TestContext, test } from 'node:test';
+import { CallProcess } from '../../../src/base/processes/call-process.ts';
+import { LeaderBackup, type SharedBackupParts } from '../../../src/server/backup/nodes/leader-backup.ts';
+import { NodeCommits } from '../../../src/server/backup/nodes/node-commits.ts';
+import {
+  PROGRESS_ROW,
+  PRUNE_ROW,
+  progressTable,
+  pruneTable,
+} from '../../../src/server/backup/nodes/records.ts';
+import { SharedBackup } from '../../../src/server/backup/nodes/shared-backup.ts';
+import { backupTable } from '../../../src/server/backup/record.ts';
+import { storeHold } from '../../../src/server/backup/recover/stored-hold.ts';
+import { bindBackup } from '../../../src/server/backup/start.ts';
+import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
+import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
+import { StoreError } from '../../../src/server/platform/database/contract.ts';
+import type { Term } from '../../../src/server/platform/database/leader.ts';
+import { openRows } from '../../../src/server/platform/database/rows.ts';
+import { untypedTable } from '../../../src/server/platform/database/table.ts';
+import { withFaults } from '../../support/faults.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
+import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
+import { temporaryStore } from '../platform/database/temporary.ts';
+import { folderByHand } from './made-by-hand.ts';
+
+const { store, destroy } = await temporaryStore();
+after(destroy);
+const authenticator = new HmacAuthenticator();
+const leaderRows = await openRows(store, authenticator);
+const tables = {
+  allTables: [backupTable],
+  tableNamed: (name: string) => (name === progressTable.name ? progressTable : backupTable),
+};
+const ignore = async () => undefined;
+
+async function asLeader(table: string, id: string, value: object): Promise<void> {
+  await leaderRows.refresh();
+  await overwriteRow(leaderRows, table, id, value);
+}
+
+const publish = async (progress: object = {}) =>
+  asLeader(progressTable.name, PROGRESS_ROW, {
+    path: '/repo',
+    position: await store.position(),
+    state: { incomplete: 0 },
+    ...progress,
+  });
+
+beforeEach(() => publish());
+
+async function setUpNode(t: TestContext, faults: Partial<typeof store> = {}) {
+  const made = await folderByHand(t);
+  t.mock.method(CallProcess.prototype, 'call', (method: 'size', args: [string]) =>
+    made.repository[method](...args),
+  );
+  const [behind, whileLeading] = [t.mock.fn(), t.mock.fn(() => ignore)];
+  const rows = await openRows(store, authenticator);
+  const source = {
+    ...tables,
+    rows,
+    store: withFaults(store, faults),
+    clock: { now: () => 0 },
+    authenticator: { verify: async () => [true] },
+    domain: { inForce: { sealGeneration: 1 } },
+    journal: { catchUp: ignore },
+    timeline: () => '',
+  };
+  const parts = {
+    path: '/repo',
+    rows,
+    source,
+    behind,
+    leader: { whileLeading },
+    log: { warn: ignore },
+  } as unknown as SharedBackupParts;
+  const reactions = () => ({ stops: behind.mock.callCount(), leads: whileLeading.mock.callCount() });
+  return { ...made, parts, rows, reactions, shared: new SharedBackup(parts) };
+}
+
+/** Fails the test, instead of letting it hang, if the call begins to poll. */
+function saveAtOnce(
+  t: TestContext,
+  { shared, rows }: Awaited<ReturnType<typeof setUpNode>>,
+): Promise<boolean> {
+  const { mock } = t.mock.method(rows, 'refresh');
+  mock.mockImplementationOnce(() => assert.fail('it waits'), 1);
+  return shared.save().finally(() => mock.restore());
+}
+
+test('nothing counts as saved before the start, in an outage, or by the progress of another repository', async (t) => {
+  const node = await setUpNode(t);
+  const { shared } = node;
+  assert.equal(await saveAtOnce(t, node), false);
+  await shared.start();
+  assert.deepEqual([await saveAtOnce(t, node), shared.state], [true, { incomplete: 0 }]);
+  await publish({ isDown: true });
+  await asLeader(backupTable.name, 'a', {});
+  assert.equal(await saveAtOnce(t, node), false);
+  await publish({ path: '/another' });
+  assert.equal(await saveAtOnce(t, node), false);
+  await publish();
+  assert.equal(await saveAtOnce(t, node), true);
+});
+
+test('an outage of the database fails the start, and a pruned feed counts as unsaved', async (t) => {
+  const codes: StoreError['code'][] = ['unavailable', 'pruned'];
+  const changes = () => Promise.reject(new StoreError(codes.shift() ?? assert.fail(), 'no feed'));
+  await publish({ isDown: true });
+  const node = await setUpNode(t, { changes });
+  const { shared } = node;
+  await assert.rejects(shared.start(), { code: 'unavailable' });
+  await shared.start();
+  assert.equal(await saveAtOnce(t, node), false);
+});
+
+test('a node that is behind its repository stops and never leads', async (t) => {
+  const { shared, point, reactions } = await setUpNode(t);
+  await point(1, { position: '1000000' });
+  await shared.start();
+  assert.deepEqual(reactions(), { stops: 1, leads: 0 });
+});
+
+test('a node whose repository is away does not stop', async (t) => {
+  const { shared, repository, reactions } = await setUpNode(t);
+  await repository.remove('repository.json');
+  await shared.start();
+  assert.deepEqual(reactions(), { stops: 0, leads: 1 });
+});
+
+test('a request to prune gets the answer of the leader, and fails if there is none', async (t) => {
+  const { shared, rows } = await setUpNode(t);
+  await shared.start();
+  const refresh = rows.refresh.bind(rows);
+  function answer(outcome: object): Promise<number> {
+    t.mock.method(rows, 'refresh', () => asLeader(pruneTable.name, PRUNE_ROW, { outcome }).then(refresh), {
+      times: 1,
+    });
+    return shared.prune();
+  }
+  assert.equal(await answer({ oldest: 7 }), 7);
+  await assert.rejects(answer({ problem: 'it is damaged' }), /it is damaged/);
+  await shared.stop();
+  await assert.rejects(shared.prune(), /no leader has done it yet/);
+});
+
+test('an idle leader publishes once, and does not prune for a request that was answered', async (t) => {
+  await asLeader(pruneTable.name, PRUNE_ROW, { outcome: { oldest: 7 } });
+  const { parts, rows } = await setUpNode(t);
+  t.mock.method(performance, 'now', () => 0);
+  t.mock.method(ContinuousBackup.prototype, 'start', ignore);
+  const [prune, commit] = [t.mock.method(ContinuousBackup.prototype, 'prune'), t.mock.method(rows, 'commit')];
+  const term = new AbortController();
+  let rounds = 0;
+  const leader = new LeaderBackup(parts, { signal: term.signal } as Term, () => {
+    if (++rounds === 3) term.abort();
+    return true;
+  });
+  await once(term.signal, 'abort');
+  await leader.stop();
+  assert.deepEqual([prune.mock.callCount(), commit.mock.callCount()], [0, 1]);
+});
+
+test('a new key is refused in an outage, and is not acknowledged until it is saved', async () => {
+  const commits = new NodeCommits(store, tables as never, () => true);
+  const rows = await openRows(commits.store, authenticator);
+  const keys = untypedTable('key');
+  const change = keys.insert('new', {});
+  const answer = async () =>
+    commits.beforeAnswer({ change, record: { uses: [] } } as unknown as PipelineCall);
+  // Without a repository there is nothing to wait for.
+  await rows.commit(keys.insert('earlier', {}));
+  assert.ok(await commits.store.get(keys.name, 'earlier'));
+  await answer();
+
+  let isUp = false;
+  await commits.track({ rows, authenticator, save: async () => isUp, probe: async () => isUp });
+  await assert.rejects(rows.commit(change), /New key material is refused/);
+  isUp = true;
+  await rows.commit(change);
+  isUp = false;
+  await assert.rejects(answer(), /New key material is refused/);
+  isUp = true;
+  await answer();
+});
+
+/** Binds the backup of a single server, unless `front` has `postgres`. */
+function bind(t: TestContext, data: string, backup: string | null, front: object = {}) {
+  const closing = new AsyncDisposableStack();
+  t.after(() => closing.disposeAsync());
+  return bindBackup({
+    settings: { data, backup, backupEndpoint: null },
+    live: { current: { dev: true, objects: null } },
+    rows: leaderRows,
+    leader: { whileLeading: () => ignore },
+    handOver: { isPaused: false, onLoad: () => ignore },
+    log: { warn: ignore },
+    ...{ closing, tables, audit: { journal: {} }, tree: {}, retention: {}, hsmHost: {} },
+    ...front,
+  } as never);
+}
+
+test('a server starts neither with a repository in its data folder, nor without one while it is held', async (t) => {
+  const data = await temporaryFolder(t);
+  await assert.rejects(bind(t, data, join(data, 'repo')), /is in the data folder/);
+  storeHold(data, 1);
+  await assert.rejects((await bind(t, data, null)).start(), /was found behind/);
+});
+
+test('no content is removed while another node writes a lone snapshot', async (t) => {
+  const { mayRemove } = await bind(t, await temporaryFolder(t), null, { postgres: {} });
+  await asLeader(backupTable.name, 'lone', { status: 'Running' });
+  assert.equal(await mayRemove(), false);
+  await asLeader(backupTable.name, 'lone', { status: 'Complete' });
+  assert.equal(await mayRemove(), true);
+});

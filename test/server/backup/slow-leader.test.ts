@@ -1,0 +1,39 @@
+/** A leader that is slow to cut a point, as when it has just taken over in a rollout. The test moves the monotonic clock. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ContinuousBackup, type ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
+import { setUp } from './fixture.ts';
+import { until } from './site.ts';
+
+test('calls wait for it as long as for a new leader, before new keys are refused', async (t) => {
+  const { source, file } = await setUp(t);
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  const slow = Promise.withResolvers<never>();
+  const cut = t.mock.fn(() => slow.promise);
+  const isDiskNearlyFull = t.mock.fn(() => false);
+  const backup = new ContinuousBackup({
+    source: { ...source, isNode: true, cut },
+    path: file('.'),
+    log: { error: () => undefined, warn: () => undefined },
+    beforeCut: () => undefined,
+    isDiskNearlyFull,
+    isClosed: () => false,
+    captureEveryMs: () => 300_000,
+  } as unknown as ContinuousParts);
+  await backup.start();
+  const saving = backup.save();
+  await until(async () => cut.mock.callCount() > 0);
+  try {
+    now += 19_000;
+    // The disk is measured whenever the waits are checked.
+    isDiskNearlyFull.mock.resetCalls();
+    await until(async () => isDiskNearlyFull.mock.callCount() > 0);
+    assert.equal(backup.problem, undefined);
+    now += 2000;
+    assert.equal(await saving, false);
+  } finally {
+    slow.reject(new Error('ended'));
+    await backup.stop();
+  }
+});

@@ -1,0 +1,191 @@
+/** test/system/fixtures/ converts whole folders of commit 3af76ff0. */
+
+import assert from 'node:assert/strict';
+import { copyFile, mkdir, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
+import type { TileTree } from '../../../src/base/tlog/tiles.ts';
+import {
+  checkEarlierJournal,
+  convertJournal,
+  type JournalConversion,
+} from '../../../src/server/convert/journal.ts';
+import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
+import { leafHash } from '../../../src/server/platform/audit/entry.ts';
+import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
+import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
+import { collect, event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
+import { temporaryStore } from '../platform/database/temporary.ts';
+import { writeSegments } from './segments.ts';
+
+const text = ({ envelope, body }: EncodedEvent) => Buffer.concat([envelope, body]).toString('latin1');
+
+/** The files have three segments of two entries, and the tree has the first five. */
+async function setUp(t: TestContext) {
+  const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+  t.after(destroy);
+  const events = Array.from({ length: 6 }, () => event());
+  const write = (all: readonly EncodedEvent[]) =>
+    writeSegments(
+      folder,
+      [0, 2, 4].map((at) => [all.slice(at, at + 2)]),
+    );
+  await write(events);
+  const tree = { size: 5, leaf: async (index: number) => leafHash(events[index]?.envelope ?? assert.fail()) };
+  const logged: unknown[] = [];
+  return {
+    folder,
+    events,
+    write,
+    logged,
+    tree,
+    database,
+    /** Inserts an event as the migration of the outbox does. */
+    async addToOutbox({ id, envelope, body }: EncodedEvent, signed = envelope) {
+      const [mac = assert.fail()] = await authenticator.authenticate([
+        { table: 'outbox', id, version: 1, content: signed },
+      ]);
+      await database.commit({ batch: { data: Buffer.concat([envelope, Buffer.from('\n'), body]), mac } });
+    },
+    /** `step` runs before and after each durable step. */
+    async convert(step: () => void = () => undefined, isRestored = false) {
+      const store = await openLocalStore(folder, database);
+      const stepped =
+        <A extends unknown[], T>(work: (...args: A) => Promise<T>) =>
+        async (...args: A) => {
+          step();
+          const result = await work(...args);
+          step();
+          return result;
+        };
+      store.extend = stepped(store.extend.bind(store));
+      const parts: JournalConversion = {
+        folder,
+        isRestored,
+        store,
+        authenticator,
+        database: {
+          batchIds: () => database.batchIds(),
+          batches: (...args) => database.batches(...args),
+          dropBatches: stepped((ids: readonly bigint[]) => database.dropBatches(ids)),
+        },
+        openTree: async () => ({ tree: tree as TileTree, first: 0 }),
+        keepHeaders: stepped(async () => undefined),
+        log: { info: (_, facts) => logged.push(facts), warn: (_, facts) => logged.push(facts) },
+      };
+      await convertJournal(parts).finally(() => store.close());
+    },
+    async entries() {
+      const journal = await openJournal(folder, { node: 'other', database });
+      assert.deepEqual([journal.name, journal.lastSegment, journal.tamperedAt], [NODE, 4, 0]);
+      return (await collect(journal.read(0)).finally(() => journal.close())).map(text);
+    },
+  };
+}
+
+test('a conversion that is killed at any step continues, and has each entry and each event of the outbox once', async (t) => {
+  let steps = 0;
+  for (let wasKilled = true; wasKilled; steps += 1) {
+    const { folder, events, logged, addToOutbox, convert, entries } = await setUp(t);
+    const pending = event();
+    for (const each of [events[5] ?? assert.fail(), pending]) await addToOutbox(each);
+    let left = steps;
+    wasKilled = await convert(() => assert.ok(left-- > 0, 'killed')).then(
+      () => false,
+      (error) => assert.match(error.message, /killed/) ?? true,
+    );
+    await convert();
+    assert.deepEqual(await entries(), [...events, pending].map(text));
+    assert.doesNotMatch((await readdir(folder)).join(), /\.log|\.bodies/);
+    assert.deepEqual(logged[0], { entries: 0, segment: 1, segments: 3 });
+  }
+  assert.ok(steps > 12);
+});
+
+test('an entry that is not in the tree gets no MAC, and the conversion continues with a good copy', async (t) => {
+  const { events, write, convert, entries } = await setUp(t);
+  await write(events.with(4, event()));
+  await assert.rejects(convert(), /entry 4 is not the one in its tree/);
+  await assert.rejects(entries(), /the files that were being converted are gone/);
+  await write(events);
+  await convert();
+  assert.deepEqual(await entries(), events.map(text));
+});
+
+test('a forged event in the outbox, a damaged file and a missing segment are refused', async (t) => {
+  const { folder, database, events, write, addToOutbox, convert } = await setUp(t);
+  for (const forge of [
+    () => addToOutbox(event(), event().envelope),
+    () => addToOutbox({ ...event(), body: event().body }),
+  ]) {
+    await forge();
+    await assert.rejects(convert(), /row outbox \S+ is not authentic/);
+    await database.dropBatches(await database.batchIds());
+  }
+  const path = join(folder, '000000000002.bodies');
+  await writeFile(path, (await readFile(path)).fill(1, 300, 310));
+  await assert.rejects(convert(), /000000000002.bodies, byte 160/);
+  for (const first of ['000000000002', '000000000000']) {
+    await write(events);
+    for (const kind of ['log', 'bodies']) await rm(join(folder, `${first}.${kind}`));
+    await assert.rejects(convert(), new RegExp(`${first}.log is missing`));
+  }
+});
+
+test('a restored segment that its successor does not vouch for is refused, unless the tree has its entries', async (t) => {
+  const { folder, events, tree, logged, write, convert, entries } = await setUp(t);
+  const last = await Array.fromAsync(['log', 'bodies'], async (kind) => {
+    const path = join(folder, `000000000004.${kind}`);
+    return [path, await readFile(path)] as const;
+  });
+  const restore = async (given: readonly EncodedEvent[]) => {
+    await write(given);
+    for (const [path, bytes] of last) await writeFile(path, bytes);
+    await convert(undefined, true);
+  };
+  await assert.rejects(restore(events.with(0, event())), /entry 0 is not the one in its tree/);
+  const repaired = events.with(1, event({ type: 'LockholmEvent', name: 'EntryLost', uses: [] }));
+  tree.size = 3;
+  await assert.rejects(restore(repaired), /segment at entry 4 does not continue/);
+  assert.doesNotMatch((await readdir(folder)).join(), /head/);
+  tree.size = 5;
+  await restore(repaired);
+  assert.deepEqual(await entries(), repaired.map(text));
+  assert.ok(logged.length > 0);
+});
+
+test('a placeholder is reported, and is refused in the last segment', async (t) => {
+  const { events, logged, write, convert } = await setUp(t);
+  const lost = event({ type: 'LockholmEvent', name: 'EntryLost', uses: [] });
+  await write(events.with(4, lost));
+  await assert.rejects(convert(), /entry 4 is not the one/);
+  await write(events.with(3, lost));
+  await convert();
+  assert.deepEqual(logged.at(-1), { count: 1, first: [3] });
+});
+
+test('damage is refused before the database is migrated', async (t) => {
+  const data = await temporaryFolder(t);
+  await mkdir(journalPath(data));
+  await writeSegments(journalPath(data), [[[event()]], [[event()]]]);
+  await copyFile(new URL('../../vectors/store/schema-9.db', import.meta.url), storePath(data));
+  const check = () => checkEarlierJournal(data, async () => undefined, { info() {} });
+  await check();
+  await truncate(join(journalPath(data), '000000000000.log'), 300);
+  await assert.rejects(check(), /audit repair of the release that wrote the folder/);
+});
+
+test('files are not deleted if the journal has not imported any', async (t) => {
+  const { folder, convert } = await setUp(t);
+  await (await openJournal(folder, { node: NODE })).close();
+  await assert.rejects(convert(), /the files of two audit logs/);
+});
+
+test('files that appear after the conversion add no entry', async (t) => {
+  const { folder, events, convert, entries } = await setUp(t);
+  await convert();
+  await writeSegments(folder, [[[...events, event()]]]);
+  await convert();
+  assert.deepEqual(await entries(), events.map(text));
+});

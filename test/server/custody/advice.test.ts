@@ -1,0 +1,98 @@
+/** Answers and advice for histories that a running server cannot produce quickly. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { after, test } from 'node:test';
+import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { importing } from '../services/kms/importing.ts';
+import { backupAt, declare, HOST, machine, reporterOf } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const { emptyKey, importInto } = importing(() => kms);
+
+async function storeObject(more: object): Promise<void> {
+  const { Arn: keyArn, CurrentKeyMaterialId: materialId } = (await kms.call('CreateKey')).KeyMetadata;
+  await overwriteRow(kms.rows, 'bucket', 'old', {
+    account: ACCOUNT,
+    region: REGION,
+    created: kms.clock.time,
+    key: '',
+  });
+  await overwriteRow(kms.rows, 'object', 'old/a', {
+    generation: '',
+    wrap: { by: 'kms', keyArn, materialId },
+    ...more,
+  });
+}
+
+test('an answer warns that the log cannot be confirmed', async () => {
+  const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  const tree = { confirmed: () => Promise.reject(new Error('down')), sign: () => assert.fail() };
+  const { warnings } = await reporterOf(kms, { sources: { tree } as never }).ask('operator', KeyId);
+  assert.match(warnings.join(), /cannot sign a checkpoint/);
+});
+
+test('a question about the US is not answered as one about "us"', async () => {
+  const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  for (const who of ['US', 'the US', 'USA'])
+    await assert.rejects(reporterOf(kms).ask(who, KeyId), /Did you mean "US government"\?/);
+});
+
+test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
+  const { KeyId } = await emptyKey();
+  await importInto(KeyId, randomBytes(32));
+  const backups = [backupAt(kms.clock.time)];
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  const first = await reporterOf(kms, { backups }).ask('operator', KeyId);
+  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'only-through']);
+  for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
+    const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
+    const [provider, strangers] = [await ask('operator'), await ask('strangers')];
+    assert.deepEqual([provider.answer, strangers.answer], ['Only through you', 'No']);
+    for (const { caveats } of [provider, strangers])
+      assert.deepEqual(caveats, ['This assumes that only you have the original of the imported key.']);
+  }
+});
+
+test('an object with an unknown history is in doubt for a thief of a backup', async () => {
+  for (const [more, expected] of [
+    [{ earlier: [] }, 'only-through'],
+    [
+      {
+        earlier: [
+          { material: 'unknown', bucket: '', time: kms.clock.time, remains: false, isRewrapped: false },
+        ],
+      },
+      'not-known',
+    ],
+  ] as const) {
+    await storeObject(more);
+    const reporter = reporterOf(kms, { backups: [backupAt(kms.clock.time)] });
+    assert.equal((await reporter.ask('thief of a backup', 's3://old')).level, expected);
+  }
+});
+
+test('a former administrator may have the key, and the seal for later backups that it can read', async () => {
+  await storeObject({ earlier: [] });
+  const { time } = kms.clock;
+  const ask = (left: number, ...more: ReturnType<typeof declare>[]) => {
+    const rootIs = (party: string) => [declare('root', { party, host: HOST })];
+    const declared = [...rootIs('bob'), ...more];
+    const history = [
+      { from: 1, facts: rootIs('ann') },
+      { from: left, facts: declared },
+    ].map((each) => ({ ...each, event: '', host: HOST, user: machine.user }));
+    const sources = { declarations: async () => history, sessionKeysSince: () => left, now: () => time + 2 };
+    return reporterOf(kms, { declared, backups: [backupAt(time)], sources }).ask('ann', 's3://old');
+  };
+  assert.deepEqual((await ask(time + 1)).steps.slice(0, 2), [
+    'lockholm key create NEW_KEY',
+    'lockholm key rekey s3://old --key NEW_KEY',
+  ]);
+  assert.equal((await ask(time - 1)).level, 'no');
+  assert.equal(
+    (await ask(time - 1, declare('reader', { party: 'ann', place: `backup:b-${time}` }))).level,
+    'not-known',
+  );
+});

@@ -1,0 +1,141 @@
+/** `lockholm custody declare`: questions, options, and what it leaves alone. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { after, before, test } from 'node:test';
+import { declare } from '../../../src/cli/custody/declare.ts';
+import { loadSettings } from '../../../src/server/settings/settings.ts';
+import { temporaryFolder } from '../operator/node.ts';
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+before(async () => {
+  folder = await temporaryFolder();
+});
+after(() => folder.remove());
+
+const none = { machine: 'box', by: 'Ann', json: true } as const;
+/** The facts as the server would read them, without who declared them. */
+const factsIn = (config: string) =>
+  loadSettings({ flags: { config }, env: {}, cwd: folder.path }).facts.map(({ fact, about }) => [
+    fact,
+    ...Object.values(about),
+  ]);
+
+/** Answers each question as it comes. */
+function terminal(answers: readonly string[]) {
+  const input = Object.assign(new PassThrough(), { isTTY: true });
+  const output = new PassThrough();
+  const left = [...answers];
+  output.setEncoding('utf8').on('data', (text: string) => {
+    if (text.endsWith(': ')) setImmediate(() => input.write(`${left.shift() ?? ''}\n`));
+  });
+  return { input, output };
+}
+
+test('asks whose server it is, for the law, the hosting company and the administrators', async () => {
+  const config = join(folder.path, 'asked.yaml');
+  await declare({ ...none, config }, {}, terminal(['yes', 'EU, Switzerland', 'Acme', 'USA', 'Bob, Cem']));
+  const facts = factsIn(config);
+  for (const wanted of [
+    ['party', 'Acme', 'host-provider', 'Acme'],
+    ['provider', 'Acme', 'box'],
+    ['root', 'Bob', 'box'],
+    ['root', 'Cem', 'box'],
+    ['law', 'Acme', 'US'],
+    ['law', 'operator', 'EU'],
+    ['law', 'operator', 'CH'],
+    ['selfhosted', '000000000000'],
+  ])
+    assert.ok(
+      facts.some((fact) => fact.join() === wanted.join()),
+      `${wanted}: ${JSON.stringify(facts)}`,
+    );
+  assert.ok(!facts.some(([fact, party]) => fact === 'law' && party === 'owner'), 'Enter declares nothing');
+  // Asked again, Enter keeps everything.
+  await declare({ ...none, config }, {}, terminal([]));
+  assert.deepEqual(factsIn(config), facts);
+});
+
+test('replaces the earlier answer to the same question, and nothing else', async () => {
+  const config = join(folder.path, 'kept.yaml');
+  const by = 'declared-by: Eve, declared-at: 2026-11-24';
+  const kept = [
+    '# by the auditor',
+    `  - {fact: law, party: staff, law: CH, ${by}}`,
+    `  - {fact: provider, party: Old, host: other, ${by}}`,
+    'log-level: debug # for now',
+  ];
+  const before = `${kept[0]}\nfacts:\n${kept[1]}\n${kept[2]}\n  - {fact: provider, party: Old, host: box, ${by}}\n${kept[3]}\n`;
+  await writeFile(config, before, { mode: 0o640 });
+  await declare({ ...none, config, provider: 'New', law: ['operator=EU'] }, {}, terminal([]));
+  const plain = (text: string) => text.replaceAll(/(?<=\{) | (?=\})/g, '');
+  const text = plain(await readFile(config, 'utf8'));
+  for (const line of kept) assert.ok(text.includes(line), `${line}\n${text}`);
+  const facts = factsIn(config);
+  assert.deepEqual(
+    facts.filter(([fact]) => fact === 'provider'),
+    [
+      ['provider', 'Old', 'other'],
+      ['provider', 'New', 'box'],
+    ],
+  );
+  assert.deepEqual(
+    facts.filter(([fact, party]) => fact === 'law' && party === 'staff'),
+    [['law', 'staff', 'CH']],
+  );
+});
+
+test('a new law for the operator replaces the one that an earlier version wrote for each of its people', async () => {
+  const config = join(folder.path, 'earlier.yaml');
+  const by = { 'declared-by': 'Eve', 'declared-at': '2026-11-24' };
+  const people = ['staff', 'service-account', 'keeper', 'root'];
+  await writeFile(
+    config,
+    JSON.stringify({ facts: people.map((party) => ({ fact: 'law', party, law: 'DE', ...by })) }),
+  );
+  await declare({ ...none, config, law: ['operator=us'] }, {});
+  assert.deepEqual(factsIn(config), [['law', 'operator', 'US']]);
+});
+
+test('a misspelled party, law or account is refused with a suggestion, and nothing is written', async () => {
+  const config = join(folder.path, 'misspelled.yaml');
+  for (const [options, message] of [
+    [{ law: ['operater=DE'] }, /did you mean "operator"/],
+    [{ law: ['operator=Germny'] }, /did you mean "Germany"/],
+    [{ law: ['operator=UN'] }, /not a country/],
+    [{ provider: 'Acme', law: ['Acne=US'] }, /did you mean "Acme"/],
+    [{ provider: 'nobody', providerLaw: 'US' }, /needs --provider with a name/],
+    [{ role: ['Ann=boss'] }, /A role is one of/],
+    [{ selfHosted: 'shop' }, /no account "shop"/],
+  ] as const)
+    await assert.rejects(declare({ ...none, config, ...options }, {}), { exitCode: 2, message });
+  await assert.rejects(readFile(config), { code: 'ENOENT' });
+});
+
+test('without a terminal it names an alternative and changes nothing', async () => {
+  const config = join(folder.path, 'not-there.yaml');
+  const input = Object.assign(new PassThrough(), { isTTY: false });
+  await assert.rejects(declare({ ...none, config }, {}, { input, output: new PassThrough() }), {
+    exitCode: 2,
+    message: /give the answers as options/,
+  });
+  await assert.rejects(readFile(config), { code: 'ENOENT' });
+  await assert.rejects(declare({ ...none, config, law: ['Acme'] }, {}), /not a country/);
+  await assert.rejects(
+    declare({ ...none, config, provider: 'A' }, { LOCKHOLM_FACTS: '[]' }),
+    /LOCKHOLM_FACTS/,
+  );
+});
+
+test('a machine of your own stays so under new administrators, and a former company is no longer declared', async () => {
+  const config = join(folder.path, 'own.yaml');
+  await declare({ ...none, config, provider: 'Acme', providerLaw: 'US' }, {});
+  await declare({ ...none, config, provider: 'nobody' }, {});
+  await declare({ ...none, config, root: 'Bob' }, {});
+  assert.deepEqual(factsIn(config), [
+    ['party', 'Bob', 'root', 'operator'],
+    ['root', 'Bob', 'box'],
+    ['provider', 'Bob', 'box'],
+  ]);
+});

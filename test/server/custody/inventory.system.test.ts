@@ -1,0 +1,59 @@
+/** The compiler closes the inventory over tokens, labels and tables. These tests close it over files. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { test } from 'node:test';
+import { ApiClient } from '../../../src/cli/api-client.ts';
+import { loadProfile } from '../../../src/cli/api-profile.ts';
+import { tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
+import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/inventory.ts';
+import { allTables } from '../../../src/server/operator/subsystems.ts';
+import { HsmUser } from '../../support/cloudhsm.ts';
+import { root } from '../../system/clients/environment.ts';
+import { startRunning } from './running.ts';
+
+const filesIn = async (folder: string): Promise<readonly string[]> =>
+  (await readdir(folder, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(folder, join(parentPath, name)));
+
+test('each kind of token is in one table, or more with external key stores and HSM machines, which name it as their secret', () => {
+  const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
+  // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is one too.
+  assert.deepEqual(
+    named.sort(),
+    [...tokenKinds, 'access-key-secret', 'store-credential', 'store-credential'].sort(),
+  );
+});
+
+test('no label reaches HKDF without an entry', async () => {
+  for (const file of await filesIn(join(root, 'src'))) {
+    const text = await readFile(join(root, 'src', file), 'utf8');
+    if (!/\bhkdf(?:Sync)?\(/.test(text)) continue;
+    const labels = [...text.matchAll(/'lockholm\/([a-z-]+)\/1'/g)];
+    assert.ok(labels.length > 0 && labels.every(([, purpose = '']) => purpose in derivedKeys), file);
+  }
+});
+
+test('every file of a data folder and of a backup has an entry', async (t) => {
+  const server = await startRunning();
+  const user = new HsmUser(server);
+  t.after(async () => {
+    user.close();
+    await server.stop();
+  });
+  await user.active();
+  const api = new ApiClient(await loadProfile(server, {}));
+  await api.s3({ method: 'PUT', bucket: 'files' });
+  for (const size of [10, 2 ** 21])
+    await api.s3({ method: 'PUT', bucket: 'files', key: String(size), body: randomBytes(size) });
+  const backup = join(server.folder, 'backup');
+  assert.equal((await server.command('backup', 'create', backup)).code, 0);
+  const unlisted = async (folder: string, entries: typeof backupFiles) =>
+    (await filesIn(folder)).filter((file) => !entries.some(([path]) => path.test(file)));
+  assert.deepEqual(
+    [await unlisted(server.data, dataFolderFiles), await unlisted(backup, backupFiles)],
+    [[], []],
+  );
+});

@@ -1,0 +1,129 @@
+/**
+ * Worked cases of a custom key store out of a running system. Its HSMs have the server's user, so the service account
+ * reads their memory, which the worked cases with users of their own do not have: docs/internals/decisions/custody-truths.md.
+ */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import {
+  ConnectCustomKeyStoreCommand,
+  DisconnectCustomKeyStoreCommand,
+  EncryptCommand,
+  UpdateCustomKeyStoreCommand,
+} from '@aws-sdk/client-kms';
+import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
+import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
+import { keyInStore, storeReaches } from './key-in-store.ts';
+import { type RunningServer, startRunning } from './running.ts';
+
+let server: RunningServer;
+let user: HsmUser;
+let arn = '';
+let store = '';
+let login: () => ReturnType<HsmUser['login']>;
+before(async () => {
+  server = await startRunning();
+  user = new HsmUser(server);
+});
+after(async () => {
+  user.close();
+  await server.stop();
+});
+
+const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const state = async () => (await server.report(arn)).subjects[0]?.state;
+
+test('case 4, connected: the operator uses the key alone', async () => {
+  const { id, hsm } = await user.active();
+  await user.join(id, hsm);
+  login = () => user.login(id, hsm);
+  ({ arn, store } = await keyInStore(server, user, id, hsm));
+  assert.deepEqual(
+    await server.cells(arn, actors),
+    // A thief of the disk calls with the credentials file; there is no backup.
+    [
+      { material: onlyThrough('operator'), use: alone },
+      both(alone),
+      both(alone),
+      { material: needs('tenant'), use: alone },
+      { material: onlyThrough('operator'), use: onlyThrough('operator', 'third party', 'tenant') },
+    ],
+  );
+  const [subject] = (await server.report(arn)).subjects;
+  assert.deepEqual([subject?.arrangements, subject?.state], [['custom key store'], 'Enabled']);
+  assert.match(JSON.stringify(subject?.cost), /"2 HSMs, 8760 hours each"/);
+});
+
+test("an object under a key store's key gets the same verdicts as the key", async () => {
+  const s3 = new S3Client({
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials: server.kms.config.credentials,
+    forcePathStyle: true,
+  });
+  await s3.send(new CreateBucketCommand({ Bucket: 'in-hsms' }));
+  const encrypted = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn } as const;
+  await s3.send(new PutObjectCommand({ Bucket: 'in-hsms', Key: 'a', Body: 'x', ...encrypted }));
+  s3.destroy();
+  const ofKey = await server.cells(arn, actors);
+  assert.deepEqual(await server.cells('s3://in-hsms/a', actors), ofKey);
+  assert.deepEqual(await server.cells('in-hsms', actors), ofKey);
+  const [subject] = (await server.report(arn)).subjects;
+  assert.equal(subject?.lineage[0]?.objects, 1);
+});
+
+test('case 5s: with the machine off everybody needs the tenant, connected or not', async () => {
+  // There is no backup.
+  const locked = [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(onlyThrough('operator and tenant')),
+  ];
+  assert.deepEqual(await server.cells(arn, actors, '--stopped'), locked);
+});
+
+test('case 5, disconnected: staff and thieves need the tenant', async () => {
+  await server.kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
+  await storeReaches(server, store, 'DISCONNECTED');
+  assert.equal(await state(), 'Unavailable');
+  assert.deepEqual(await server.cells(arn, actors), [
+    { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
+    both(alone),
+    both(alone),
+    both(needs('tenant')),
+    { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
+  ]);
+});
+
+test('a disconnected store counts as usable once it has a password, because one call connects it', async () => {
+  const [admin, password, named] = [await login(), 'another-password', { CustomKeyStoreId: store }];
+  await admin.call('changePassword', { user: 'kmsuser', password });
+  admin.close();
+  await server.kms.send(new UpdateCustomKeyStoreCommand({ ...named, KeyStorePassword: password }));
+  const [staff] = await server.cells(arn, ['staff']);
+  await server.kms.send(new ConnectCustomKeyStoreCommand(named));
+  await storeReaches(server, store, 'CONNECTED');
+  await server.kms.send(new EncryptCommand({ KeyId: arn, Plaintext: Buffer.from('x') }));
+  assert.equal(staff?.use, alone);
+});
+
+test('case 7, unattended: judged like a KMS key, and either the seal or the tenant opens a backup', async () => {
+  const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const second = await user.createHsm(id, ZONES[1]);
+  await user.hsmReaches(id, second, 'ACTIVE');
+  const { arn: key } = await keyInStore(server, user, id, hsm);
+  const { length } = await user.backups(id);
+  await user.deleteHsm(id, second);
+  await user.readyBackups(id, length + 1);
+  assert.deepEqual(await server.cells(key, actors), [
+    { material: onlyThrough('operator'), use: alone },
+    both(alone),
+    both(alone),
+    both(alone),
+    both(needs('seal keeper', 'tenant')),
+  ]);
+  const [, , asOne] = await server.cells(key, actors, '--stopped');
+  assert.deepEqual(asOne, both(alone), 'the seal opens its HSMs when they are off, too');
+});

@@ -1,0 +1,329 @@
+/** `lockholm custody` as its users run it: table, JSON by its schema, page, checks, paths. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import {
+  CreateAliasCommand,
+  CreateKeyCommand,
+  EncryptCommand,
+  GenerateDataKeyCommand,
+} from '@aws-sdk/client-kms';
+import { schemaProblems } from '../../../src/base/text/schema.ts';
+import { reportText } from '../../../src/cli/custody/text.ts';
+import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
+import { judge } from '../../../src/custody/judge.ts';
+import { reportPage } from '../../../src/server/custody/html/page.ts';
+import { packReport, unpackReport } from '../../../src/server/custody/report/packed.ts';
+import { reportSchema } from '../../../src/server/custody/report/schema.ts';
+import { type RunningServer, startRunning } from './running.ts';
+
+let server: RunningServer;
+let arn: string;
+before(async () => {
+  const by = { 'declared-by': '<b>A</b>', 'declared-at': '2026-11-24' };
+  server = await startRunning([
+    { fact: 'party', party: '<script>"&\u202e', kind: 'root', owner: 'operator', ...by },
+    { fact: 'law', party: 'staff', law: 'EU', ...by },
+    { fact: 'confined', party: 'staff', ...by },
+    { fact: 'party', party: 'release', kind: 'build', owner: 'release', ...by },
+    { fact: 'chooses', party: 'release', process: 'engine', mode: 'auto', ...by },
+  ]);
+  const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({}));
+  arn = KeyMetadata?.Arn ?? '';
+  await server.kms.send(new CreateAliasCommand({ AliasName: 'alias/payroll', TargetKeyId: arn }));
+  await server.kms.send(new EncryptCommand({ KeyId: arn, Plaintext: Buffer.from('x') }));
+  await server.kms.send(new GenerateDataKeyCommand({ KeyId: arn, KeySpec: 'AES_256' }));
+});
+after(() => server.stop());
+
+test('JSON reports match their schema, and their facts reproduce the verdicts', async () => {
+  for (const report of [await server.report('alias/payroll'), await server.report()]) {
+    assert.deepEqual(schemaProblems(reportSchema(), packReport(report)), []);
+    const [subject] = report.subjects;
+    assert.deepEqual([subject?.name, subject?.aliases, subject?.state], [arn, ['alias/payroll'], 'Enabled']);
+    const file = { at: report.validAt.time, facts: subject?.facts };
+    assert.deepEqual(schemaProblems(factsSchema(), file), []);
+    assert.ok(judge(parseFacts(JSON.stringify(file)), { key: arn }));
+    assert.equal(report.validAt.logHead.length, 64);
+    const principal = 'arn:aws:iam::000000000000:root';
+    const received = [{ principal, dataKeys: 1, plaintexts: 0 }];
+    assert.deepEqual(subject?.handedOut, { ciphertexts: 2, received });
+    assert.ok(subject?.facts.some((fact) => fact.fact === 'handed' && fact.n === 1));
+    const [first] = subject?.rows ?? [];
+    assert.equal(first?.cells.M.text, 'alone', 'the weakest first');
+  }
+  assert.deepEqual(schemaProblems(reportSchema(), { ...packReport(await server.report()), more: 1 }), [
+    { path: ['more'], message: 'more is not a known member' },
+  ]);
+});
+
+test('the published schemas match the code', () => {
+  for (const [name, schema] of [
+    ['custody-report', reportSchema()],
+    ['custody-facts', factsSchema()],
+  ] as const) {
+    const path = join(import.meta.dirname, '../../../schemas', `${name}.json`);
+    assert.deepEqual(
+      JSON.parse(readFileSync(path, 'utf8')),
+      JSON.parse(JSON.stringify(schema)),
+      'npm run generate',
+    );
+  }
+});
+
+test('the text report of one subject fits one screen of 80 columns', async () => {
+  const { stdout, code } = await server.custody('report', 'alias/payroll');
+  assert.equal(code, 0);
+  const text = reportText(await server.report('alias/payroll'), 80);
+  const lines = text.split('\n');
+  assert.ok(lines.length <= 24, text);
+  assert.ok(lines.every((line) => line.length <= 80));
+  for (const shown of [stdout, text])
+    for (const wanted of [
+      /^alias\/payroll: customer managed key, enabled$/m,
+      /^ {2}WHO +CAN READ IT WITHOUT YOU +HOW$/m,
+      /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
+      /^ {2}A government in the EU /m,
+      /^ {2}Strangers +No /m,
+      /^Nobody declared .*^To declare it: lockholm custody declare --law LAW --provider NAME$/ms,
+    ])
+      assert.match(shown, wanted);
+  // The letters of the JSON are in no text for people.
+  assert.doesNotMatch(stdout, /\b[OKHXT]\.|\balone\b|operator-as-one/);
+});
+
+test('on request the report shows the details behind its verdicts', async () => {
+  const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
+  assert.equal(code, 0);
+  for (const wanted of [
+    /^ {2}operator-as-one +Yes, for ever +Yes, for now +Yes, for now$/m,
+    /^ {2}could have taken a copy: .* since 20/m,
+    /^ {2}release +Yes, for ever /m,
+    /^ {2}authority:EU /m,
+    /two HSMs for a year/,
+    /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
+    /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
+    /^To get a more exact answer, declare$/m,
+    /who rents the machine out: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
+    /Valid at 20.* audit log: \d+ entries, head/,
+  ])
+    assert.match(stdout, wanted);
+  assert.ok(stdout.split('\n').every((line) => line.length <= 120));
+});
+
+test('the HTML page is complete, escapes every name, and loads no external resources', async () => {
+  const path = join(server.folder, 'page.html');
+  const { code, stderr } = await server.custody('report', '--html', path);
+  assert.equal(code, 0, stderr);
+  const page = await readFile(path, 'utf8');
+  assert.equal((await stat(path)).mode & 0o777, 0o600);
+  assert.doesNotMatch(page, /<script|<b>A|\u202e/);
+  assert.match(page, /&lt;script&gt;&quot;&amp;\\u202e/);
+  assert.doesNotMatch(page, /(?:src|href)=(?!"#)|url\(|@import/i);
+  assert.match(page, /Content-Security-Policy" content="default-src 'none'/);
+  assertBalanced(page);
+  for (const wanted of [
+    '<details><summary>',
+    '@page { size: A4',
+    'prefers-color-scheme: dark',
+    'Common claims',
+    'no legal advice',
+    'Lockholm on your own machine',
+  ])
+    assert.ok(page.includes(wanted), wanted);
+});
+
+test('the HTML page of one key has the next step, and no internal names', async () => {
+  const path = join(server.folder, 'key.html');
+  const { code, stderr } = await server.custody('report', 'payroll', '--html', path);
+  assert.equal(code, 0, stderr);
+  const page = await readFile(path, 'utf8');
+  assertBalanced(page);
+  assert.match(page, /Next: run Lockholm on your own machine.*lockholm custody declare --self-hosted yes/s);
+  assert.match(page, /The operator’s staff is under /);
+  assert.match(page, /<p>This assumes that a provider runs the server/);
+  // The text in <code> is for typing, and so has the names that commands and settings accept.
+  const text = page.replaceAll(/<(style|code)>.*?<\/\1>|<[^>]*>/gs, ' ');
+  assert.doesNotMatch(
+    text,
+    /custody ask|\w\(|authority:|thief-of|-as-one|service-account|host-provider|(?:domain|hsm)-key|data-folder|seal-file/,
+  );
+});
+
+test('the HTML page summarises the main verdicts of several subjects', async () => {
+  const { stdout } = await server.custody('report', '--json');
+  const report = unpackReport(JSON.parse(stdout));
+  const one = reportPage(report);
+  assert.doesNotMatch(one, /At a glance/);
+  const page = reportPage({ ...report, subjects: [...report.subjects, ...report.subjects] });
+  assertBalanced(page);
+  assert.match(page, /At a glance/);
+  assert.match(page, /href="#subject-1"/);
+  assert.match(page, /class="verdict for-ever" [^>]*data-label="The provider">Yes, for ever</);
+});
+
+/** Each element that is opened is closed, in order. */
+function assertBalanced(page: string): void {
+  const open: string[] = [];
+  const alone = new Set(['meta', 'br', '!doctype']);
+  for (const [, slash, name = '', rest = ''] of page.matchAll(/<(\/?)([!a-z0-9]+)([^>]*)>/gi)) {
+    if (alone.has(name) || rest.endsWith('/')) continue;
+    if (slash === '') open.push(name);
+    else assert.equal(open.pop(), name);
+  }
+  assert.deepEqual(open, []);
+}
+
+test('a matching failure condition has its own exit code, and unknown terms are refused', async () => {
+  const codes: (readonly [number, readonly string[], RegExp])[] = [
+    [3, ['provider for-ever'], /provider for-ever: arn:.*: Yes, for ever/],
+    [0, ['staff for-ever'], /^$/],
+    [3, ['staff for-ever', 'staff for-now'], /staff for-now: .*: Yes, for now/],
+    [0, ['strangers only-through'], /^$/],
+    // From the next start.
+    [3, ['release for-ever'], /release for-ever/],
+    // Nobody is declared to be under this law, but some parties may be.
+    [3, ['Japanese government for-now'], /Yes, for ever/],
+    [2, ['somebody for-now'], /nobody here is called "somebody"/],
+    [2, ['Germny government for-now'], /Germany/],
+    [2, ['intrudr for-now'], /Did you mean "intruder"\? An example/],
+    [2, ['staff lonely'], /then one of for-ever, for-now, not-known, only-through\./],
+    [2, ['staff no'], /then one of/],
+    [2, ['for-now'], /must name who could read/],
+  ];
+  for (const [expected, conditions, said] of codes) {
+    const flags = conditions.flatMap((condition) => ['--fail-if', condition]);
+    const { code, stderr } = await server.custody('report', arn, ...flags);
+    assert.equal(code, expected, `${conditions}: ${stderr}`);
+    assert.match(stderr, said);
+  }
+});
+
+test('a cell is explained by rules and facts, each with its basis', async () => {
+  const explain = (...args: readonly string[]) => server.custody('explain', 'alias/payroll', ...args);
+  const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
+  assert.equal(code, 0);
+  assert.match(stdout, /^arn:.*: service-account, material: Yes, for ever: can take the key, unseen\.$/m);
+  assert.match(
+    stdout,
+    /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/,
+  );
+  assert.match(stdout, /user account can act as the user .*\. \(enforced by the operating system on/);
+  const json = JSON.parse((await explain('--actor', 'release', '--question', 'U', '--json')).stdout);
+  assert.match(JSON.stringify(json.FromNextStart[0].Steps), /"Rule":18/);
+  assert.match(
+    (await explain('--actor', 'nobody', '--question', 'U')).stderr,
+    /nobody here is called "nobody"/,
+  );
+  assert.equal((await explain('--actor', 'staff', '--question', 'X')).code, 2);
+});
+
+test('every format states and applies the assumption that the machine is off', async () => {
+  const page = join(server.folder, 'off.html');
+  const { stdout, code } = await server.custody('report', arn, '--stopped', '--html', page);
+  assert.equal(code, 0);
+  assert.match(stdout, /^As if the server and the HSMs on .* were stopped/);
+  assert.match(stdout, /^ {2}A thief +Yes, for ever/m);
+  assert.match(
+    await readFile(page, 'utf8'),
+    /<h1>Can they read alias\/payroll without you, once the server is stopped\?<\/h1>.*As if the server/s,
+  );
+
+  const [now, off] = [await server.report(arn), await server.report(arn, '--stopped')];
+  assert.deepEqual([now.stopped, off.stopped], [false, true]);
+  assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
+  const staff = ['--fail-if', 'staff for-now'];
+  assert.equal((await server.custody('report', arn, ...staff)).code, 3);
+  assert.equal((await server.custody('report', arn, '--stopped', ...staff)).code, 0);
+
+  const asked = ['explain', arn, '--actor', 'service-account', '--question', 'M', '--stopped'];
+  const why = (await server.custody(...asked)).stdout;
+  assert.match(why, /, once it is stopped: service-account, M: Yes, for ever: can take the key, unseen\.$/m);
+  assert.match(why, /\[rule 10\]/);
+  assert.doesNotMatch(why, /\[rule 8\]/, 'no memory');
+  assert.equal(JSON.parse((await server.custody(...asked, '--json')).stdout).Stopped, true);
+});
+
+const ask = async (who: string, what = 'payroll', ...options: readonly string[]) => {
+  const { code, stdout, stderr } = await server.custody('ask', who, what, ...options);
+  return { code, stderr, lines: stdout.trim().split('\n') };
+};
+
+test('an answer has the level, the path, who would notice, and one next step', async () => {
+  const { code, lines, stderr } = await ask('our hosting company', arn);
+  assert.deepEqual([code, stderr], [3, '']);
+  assert.deepEqual(lines, [
+    'Yes, for ever. The hosting company can copy the key from this server’s memory. You would not notice.',
+    '',
+    'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
+    '',
+    'Otherwise: run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
+  ]);
+  const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
+  assert.match(full, /\d\. On your own machine, .*They can control the machine.*what is possible/s);
+  for (const [who, start] of [
+    [
+      'a thief',
+      'Yes, for ever. A thief of the machine can take the key from the data folder, and open it with the seal beside it.',
+    ],
+    ['staff', 'Yes, for now. The operator’s staff can use the key through this server.'],
+    [
+      'release',
+      'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
+    ],
+    ['EU government', 'Yes, for ever. A government in the EU can order '],
+    ['strangers', 'No. Strangers can neither get the key nor have it used.'],
+  ] as const) {
+    const [first = ''] = (await ask(who)).lines;
+    assert.ok(first.startsWith(start), first);
+  }
+  const [assumed = ''] = (await ask('US government')).lines;
+  assert.match(assumed, /^Yes, for ever\. The US government can order .* \(law not declared\) to /);
+});
+
+test('a question that cannot be answered is never answered with No', async () => {
+  const { code, stderr } = await ask('Germny government');
+  assert.equal(code, 1);
+  assert.match(stderr, /Germany/);
+  const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({ Origin: 'EXTERNAL' }));
+  assert.equal((await ask('staff', KeyMetadata?.KeyId)).code, 1, 'there is no material yet');
+});
+
+test('the answer is available as JSON, including for a machine assumed to be off', async () => {
+  const { lines } = await ask('thief of the disk', 'payroll', '--json', '--stopped');
+  const { Subject, Actor, Stopped, Level, Answer } = JSON.parse(lines.join('\n'));
+  assert.deepEqual([Subject, Actor, Stopped, Level], [arn, 'thief-of-disk', true, 'for-ever']);
+  assert.match(Answer, /^Yes, /);
+});
+
+test('an unknown actor or subject is refused with the valid choices', async () => {
+  for (const [who, what, said] of [
+    ['hostng company', 'payroll', /called "hostng company"\. Did you mean "hosting company"\?/],
+    ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US government"/],
+    ['staff', 'payrol', /no key and no bucket payrol\. Did you mean alias\/payroll\?/],
+    ['staff', 'salaries', /no key and no bucket salaries\. There is alias\/payroll\./],
+  ] as const) {
+    const { code, stderr, lines } = await ask(who, what);
+    assert.deepEqual([code, lines], [1, ['']]);
+    assert.match(stderr, said);
+  }
+});
+
+test('a missing subject is reported, and reading a report is journalled', async () => {
+  for (const [subject, said] of [
+    ['alias/none', /there is no key alias\/none/],
+    [arn.replace(/.$/, arn.endsWith('0') ? '1' : '0'), /there is no key/],
+    ['no-such-bucket', /no key and no bucket/],
+    ['s3://no/thing', /no object thing in a bucket no/],
+    ['sse-s3:000000000000', /stored nothing under SSE-S3/],
+  ] as const) {
+    const { code, stderr } = await server.custody('report', subject);
+    assert.equal(code, 1);
+    assert.match(stderr, said);
+  }
+  const { stdout } = await server.command('audit', 'tail', '--json');
+  assert.match(stdout, /ReportCustody/);
+  assert.match(stdout, /AskCustody/);
+});

@@ -1,0 +1,57 @@
+/**
+ * Worked cases 2p and 2t out of a running system: its seal was taken away after the start, by whom the settings say. And
+ * 2s: 2t, asked as if it were stopped.
+ */
+import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { CreateKeyCommand } from '@aws-sdk/client-kms';
+import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
+import { commandOnly, startRunning } from './running.ts';
+
+const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
+/** The file with the seal was on a stick that is in the machine no more. */
+const takenAway = { fact: 'place', place: 'seal-file', kind: 'seal', until: '2026-11-24', ...by };
+
+for (const [name, keeper, helper] of [
+  ['2p: the operator keeps the seal', [], 'seal keeper'],
+  [
+    '2t: the tenant keeps the seal',
+    [
+      { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },
+      { fact: 'keeper', party: 'Example', secret: 'seal', ...by },
+    ],
+    'tenant',
+  ],
+] as const)
+  test(name, async () => {
+    const server = await startRunning([...commandOnly, takenAway, ...keeper], (folder) => [
+      ...['--seal', join(folder, 'seal')],
+      // Thieves have a way to it.
+      ...['--listen', '0.0.0.0:0'],
+    ]);
+    try {
+      await rm(join(server.folder, 'seal'));
+      const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({}));
+      const path = join(server.folder, 'backup');
+      assert.equal((await server.command('backup', 'create', path)).code, 0);
+      assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors), [
+        { material: onlyThrough('operator'), use: alone },
+        both(alone),
+        both(alone),
+        { material: needs(helper), use: alone },
+        both(needs(helper)),
+      ]);
+      // A passphrase's keeper is one of the operator's people.
+      const asOne = helper === 'tenant' ? both(needs('tenant')) : both(alone);
+      const part = both(needs(helper));
+      assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors, '--stopped'), [
+        both(onlyThrough(helper)),
+        ...[part, asOne, part, part],
+      ]);
+    } finally {
+      await server.stop();
+    }
+  });

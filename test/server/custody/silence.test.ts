@@ -1,0 +1,264 @@
+/**
+ * Declaring whose a machine is, or which law applies, never gives a worse level than silence did. Each round draws a
+ * set-up, and declares it one answer at a time with the options of `lockholm custody declare`, after its keys were made.
+ * LOCKHOLM_FUZZ multiplies the number of set-ups.
+ */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { DeclarationsFile } from '../../../src/cli/custody/declarations-file.ts';
+import { type Answers, declareAnswers, lawsIn } from '../../../src/cli/custody/declared-answers.ts';
+import { DeclaredNames } from '../../../src/cli/custody/declared-names.ts';
+import { governmentUnder } from '../../../src/custody/actors.ts';
+import { compareLevels, type Level } from '../../../src/custody/levels.ts';
+import { Ladder } from '../../../src/server/custody/ask/ladder.ts';
+import { jointActor, jointGroups } from '../../../src/server/custody/ask/main-parties.ts';
+import { Collector } from '../../../src/server/custody/collect/collector.ts';
+import type { ClaimedMachine } from '../../../src/server/custody/collect/hsm-facts.ts';
+import { claimedMachines } from '../../../src/server/custody/collect/tenant-machines.ts';
+import type { DeclaredSince } from '../../../src/server/custody/declarations.ts';
+import { collectEvidence } from '../../../src/server/custody/report/evidence.ts';
+import { findWithHistory } from '../../../src/server/custody/report/subjects.ts';
+import { copiesTopic } from '../../../src/server/platform/audit/views/deliveries.ts';
+import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
+import { declaredFacts } from '../../../src/server/settings/facts.ts';
+import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { rounds, seeded } from '../../support/random.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import {
+  backupAt,
+  type Given,
+  HOST,
+  hsmKey,
+  inClusters,
+  machine,
+  reporterOf,
+  sourcesOf,
+} from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const { pick, below } = seeded('silence');
+
+await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
+const inEngine: string = (await kms.call('CreateKey')).KeyMetadata.Arn;
+const inHsms = await hsmKey(kms);
+const made = kms.clock.time;
+kms.clock.time += 60_000;
+
+const TENANTS_HOST = '203.0.113.7';
+const LAWS = ['US', 'DE', 'CH'] as const;
+
+/** Returns HSMs on the server, or on a machine that the tenant has added. */
+function hsmsOn(
+  host: string,
+  isConnected: boolean,
+  declared: Partial<ClaimedMachine> = {},
+  former?: { readonly names: readonly string[]; readonly claims: readonly ClaimedMachine[] },
+) {
+  return inClusters({
+    id: 'cluster-1',
+    mode: 'attended',
+    members: [{ id: 'hsm-1', host, user: `user on ${host}`, isUnlocked: true }],
+    backups: [],
+    claimed:
+      host === HOST
+        ? []
+        : [{ host, account: ACCOUNT, by: 'Eve', time: 0, ...declared }, ...(former?.claims ?? [])],
+    open: { machines: [[host], former?.names ?? [host]], from: made, to: undefined },
+    extractable: false,
+    store: {
+      id: 'cks-1',
+      isConnected,
+      canConnect: isConnected,
+      passwordDiscarded: !isConnected,
+      passwordSince: 0,
+    },
+  });
+}
+
+const rentedFrom = (name: string, laws = '') => ({
+  name,
+  laws: lawsIn(laws),
+  host: TENANTS_HOST,
+  by: 'Eve',
+  time: made,
+});
+
+/** Applies answers as the command does, and keeps their history as the server does. */
+class Operator {
+  readonly #file = new DeclarationsFile('lockholm.yaml', undefined);
+  readonly #history: DeclaredSince[] = [{ from: 0, event: '', facts: [], host: HOST, user: machine.user }];
+
+  declare(answers: Answers): this {
+    declareAnswers(this.#file, answers, {
+      host: HOST,
+      known: new DeclaredNames(),
+      by: 'A',
+      at: '2026-11-24',
+    });
+    const facts = declaredFacts(this.#file.facts, '');
+    this.#history.push({
+      from: made + this.#history.length,
+      event: '',
+      facts,
+      host: HOST,
+      user: machine.user,
+    });
+    return this;
+  }
+
+  given({ sources, ...more }: Given = {}): Given {
+    const history = [...this.#history];
+    const declared = history.at(-1)?.facts ?? [];
+    return { ...more, declared, sources: { declarations: async () => history, ...sources } };
+  }
+}
+
+async function levelsOf(subject: string, given: Given): Promise<Readonly<Record<string, Level>>> {
+  const sources = sourcesOf(kms, given);
+  const found = await findWithHistory(sources, subject);
+  const ladder = new Ladder(
+    await collectEvidence(sources, await Collector.open(sources), found),
+    found.subject,
+  );
+  const actors = [
+    ...jointGroups.map((group) => jointActor(ladder.judged, group)),
+    ...LAWS.map((law) => governmentUnder(ladder.judged, law)),
+  ];
+  return Object.fromEntries(actors.map((actor) => [actor.id, ladder.place(actor).level]));
+}
+
+/** One answer of the operator, or one of the tenant. */
+type Step = Answers | { readonly hsmsFrom: ReturnType<typeof rentedFrom> } | { readonly accountLaw: string };
+
+/** Returns the answers in a random order, in which a company's law follows its name. */
+function drawSteps(): readonly Step[] {
+  const law = pick(LAWS);
+  const isSelfHosted = pick([true, false]);
+  const questions: (readonly Step[])[] = [
+    [{ selfHosted: isSelfHosted ? ACCOUNT : 'no' }],
+    [{ law: [law] }],
+    [{ accountLaw: isSelfHosted ? law : pick(LAWS) }],
+    [{ root: 'Ann' }],
+    pick([[{ provider: 'nobody' }], [{ provider: 'Acme' }, { providerLaw: pick(LAWS) }]]),
+    pick([[rentedFrom('nobody')], [rentedFrom('Rack'), rentedFrom('Rack', pick(LAWS))]]).map((hsmsFrom) => ({
+      hsmsFrom,
+    })),
+  ];
+  return Array.from({ length: questions.length }, () => questions.splice(below(questions.length), 1)).flat(2);
+}
+
+for (let round = 0; round < rounds(12); round++) {
+  const steps = drawSteps();
+  const [subject, host] =
+    round % 4 === 0 ? [inEngine, HOST] : [inHsms, round % 4 === 1 ? HOST : TENANTS_HOST];
+  const [isConnected, where] = [pick([true, false]), pick(['machine', 'moved', 'bucket'] as const)];
+  const seal = pick([
+    machine.seal,
+    { ...machine.seal, isThere: false, inDataFolder: false, needsQuorum: true, heldSlots: ['quorum-1'] },
+  ]);
+  test(`set-up ${round}: no answer makes a level worse`, async () => {
+    const operator = new Operator();
+    const tenant: { provider?: ReturnType<typeof rentedFrom>; law?: string } = {};
+    const levels = () =>
+      levelsOf(
+        subject,
+        operator.given({
+          hsm: hsmsOn(host, isConnected, { provider: tenant.provider }),
+          backups: [backupAt(kms.clock.time, { where })],
+          machine: { seal },
+          sources: { supposedLaws: lawsIn(tenant.law) },
+        }),
+      );
+    let before = await levels();
+    for (const [index, step] of steps.entries()) {
+      if ('hsmsFrom' in step) tenant.provider = step.hsmsFrom;
+      else if ('accountLaw' in step) tenant.law = step.accountLaw;
+      else operator.declare(step);
+      const now = await levels();
+      const setUp = JSON.stringify({
+        subject,
+        host,
+        isConnected,
+        where,
+        seal,
+        steps: steps.slice(0, index + 1),
+      });
+      for (const [actor, level] of Object.entries(now))
+        assert.ok(
+          compareLevels(level, before[actor] ?? level) >= 0,
+          `${actor}: ${before[actor]}, then ${level}: ${setUp}`,
+        );
+      before = now;
+    }
+  });
+}
+
+const germanLaptop = () => new Operator().declare({ selfHosted: ACCOUNT, law: ['DE'], provider: 'nobody' });
+
+test('a tenant’s machine counts as rented under any law until it is declared, and a former company still counts', async () => {
+  const us = async (declared: Partial<ClaimedMachine>) =>
+    (await levelsOf(inHsms, germanLaptop().given({ hsm: hsmsOn(TENANTS_HOST, true, declared) })))[
+      'authority:US'
+    ];
+  assert.equal(await us({}), 'for-ever');
+  assert.equal(await us({ provider: rentedFrom('Rack') }), 'for-ever');
+  assert.equal(await us({ provider: rentedFrom('Rack', 'US') }), 'for-ever');
+  assert.equal(await us({ provider: rentedFrom('Rack', 'DE') }), 'no');
+  const provider = rentedFrom('nobody');
+  assert.equal(await us({ provider }), 'no');
+  const rentedUntil = (until: number) => ({
+    provider,
+    formerProviders: [{ ...rentedFrom('Rack', 'US'), until }],
+  });
+  assert.equal(await us(rentedUntil(made + 1)), 'not-known');
+  assert.equal(await us(rentedUntil(made - 1)), 'no');
+});
+
+test('a machine that once had the keys counts as rented, unless each of its addresses is still declared', async () => {
+  const [id, earlier, present] = ['machine_1', '203.0.113.5', '203.0.113.6'];
+  const own = (host: string) => ({ ...rentedFrom('nobody'), host });
+  /** The HSMs are now on a machine of the tenant's own. The former machine has no row after a removal. */
+  async function us(names: readonly string[], providers: readonly object[] | 'removed') {
+    const row = { host: present, addedBy: 'Eve', added: 0, wasOnServer: false, providers };
+    await overwriteRow(kms.rows, 'hsm-machine', `${ACCOUNT}/${id}`, row);
+    const machines = [{ id: providers === 'removed' ? 'machine_2' : id, names, added: 0 }];
+    const former = await claimedMachines(kms.rows, [
+      { account: ACCOUNT, machines } as unknown as ClusterRecord,
+    ]);
+    const hsm = hsmsOn(TENANTS_HOST, true, { provider: own(TENANTS_HOST) }, { names, claims: former });
+    return (await levelsOf(inHsms, germanLaptop().given({ hsm })))['authority:US'];
+  }
+  assert.equal(await us([present], [own(present)]), 'no');
+  assert.equal(await us([present], [{ ...rentedFrom('Rack', 'DE'), host: present }]), 'no');
+  assert.equal(await us([present], [{ ...rentedFrom('Rack', 'US'), host: present }]), 'not-known');
+  assert.equal(await us([present], 'removed'), 'not-known', 'a removal must not hide its company');
+  assert.equal(await us([present], []), 'not-known', 'it was never declared');
+  assert.equal(
+    await us([earlier, present], [own(present)]),
+    'not-known',
+    'its earlier address is undeclared',
+  );
+  assert.equal(await us([earlier, present], [own(earlier), own(present)]), 'no');
+});
+
+test('those who run the server themselves declare one law, for the server and for their data', async () => {
+  const { level, next } = await reporterOf(kms, germanLaptop().given()).ask('US government', inEngine);
+  assert.equal(level, 'no');
+  assert.doesNotMatch(next, /not declared/);
+});
+
+test('the people whom only a copy brings in are under the declared law too', async () => {
+  const copy = { holder: inHsms, of: 'copy', first: made, last: made };
+  const deliveries = async (topic: string) => (topic === copiesTopic(inEngine) ? [copy] : []);
+  const reporter = reporterOf(
+    kms,
+    germanLaptop().given({ hsm: hsmsOn(HOST, true), sources: { deliveries } }),
+  );
+  assert.equal((await reporter.ask('US government', inEngine)).level, 'no');
+  const { unknown } = await reporter.about(inEngine);
+  assert.deepEqual(
+    unknown.filter(({ declare }) => declare.includes('--law')),
+    [],
+  );
+});

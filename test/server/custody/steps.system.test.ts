@@ -1,0 +1,211 @@
+/**
+ * Advice ends: from a laptop, a rented server and a provider's tenant, carrying out the steps that `custody ask` prints
+ * reaches the promised level, and no advice is given twice. A printed step that this test cannot carry out fails it.
+ */
+import assert from 'node:assert/strict';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { AskCustodyResponse } from '../../../src/base/aws/shapes/lockholm.ts';
+import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { canCreateMachines, createTwoMachines, type Machine } from './two-machines.ts';
+
+await requirePrograms('python-clients', 'bash', 'age');
+const options = { skip: !canCreateMachines && 'needs root and iproute2, for network namespaces' };
+
+const SUBJECT = 's3://papers';
+const SERVING = / serves http/;
+const PUBLIC = '--listen 10.0.0.1:4566 --tls auto';
+
+/** A person with data on a server, and a second machine of their own. */
+class Reader {
+  readonly #server: Machine;
+  readonly #own: Machine;
+  /** Where the reader asks, and the flags of a tenant. */
+  #desk: Machine;
+  #profile = '';
+  #stopServer = async () => {};
+  #flags = '';
+  #lastTagCommand = '';
+  #hasMoved = false;
+  readonly #advice = new Set<string>();
+  readonly #values: Record<string, string>;
+
+  constructor(server: Machine, own: Machine, disk: string) {
+    [this.#server, this.#own, this.#desk] = [server, own, server];
+    this.#values = {
+      SERVER_ADDRESS: server.address,
+      HSM_ADDRESS: own.address,
+      PROFILE: 'shop',
+      YOUR_COUNTRY: 'DE',
+      DATA_FOLDER: 'data',
+      REMOVABLE_DISK: disk,
+    };
+  }
+
+  async restart(flags: string): Promise<void> {
+    await this.#stopServer();
+    this.#flags = flags;
+    this.#stopServer = await this.#server.start(`serve --console-listen off ${flags}`.trim(), SERVING);
+  }
+
+  async becomeTenant(): Promise<void> {
+    await this.#server.run(`lockholm account create --name shop --out ${this.#own.home}/shop.join`);
+    await this.#own.run('lockholm account join shop.join; lockholm custody declare --profile shop --law DE');
+    [this.#desk, this.#profile] = [this.#own, '--profile shop'];
+  }
+
+  storeData(): Promise<string> {
+    return this.#desk.run(`echo salaries > paper
+      aws s3 mb ${SUBJECT} ${this.#profile}
+      aws s3 cp paper ${SUBJECT} ${this.#profile}`);
+  }
+
+  /** Follows the advice against `who` until there is none, and returns the levels on the way. */
+  async follow(who: string): Promise<string> {
+    const question = () => `lockholm custody ask '${who}' ${SUBJECT} ${this.#profile}`;
+    const ask = async (flag: string) => {
+      const { stdout, stderr } = await this.#desk.attempt(`${question()} ${flag}`);
+      return stdout || assert.fail(stderr);
+    };
+    let answer: AskCustodyResponse = JSON.parse(await ask('--json'));
+    const levels = [answer.Level];
+    while (answer.After !== undefined) {
+      const { Next, After } = answer;
+      assert.ok(!this.#advice.has(Next), `advised twice: ${Next}`);
+      this.#advice.add(Next);
+      const steps = [...(await ask('--steps')).matchAll(/^ +\d+\. (.*)$/gm)].map(([, step = '']) => step);
+      assert.ok(steps.length > 0 && new Set(steps).size === steps.length, steps.join('\n'));
+      for (const step of steps) await this.#carryOut(this.#fillIn(step));
+      if (this.#hasMoved) [this.#desk, this.#profile] = [this.#own, ''];
+      answer = JSON.parse(await ask('--json'));
+      assert.equal(answer.Level, After.Level, `${Next}\n${steps.join('\n')}\n${answer.Because}`);
+      levels.push(answer.Level);
+    }
+    return levels.join(', ');
+  }
+
+  #fillIn(step: string): string {
+    return step.replace(/\b[A-Z][A-Z_\d]+\b/g, (word) => this.#values[word] ?? word);
+  }
+
+  async #carryOut(step: string): Promise<unknown> {
+    if (/^[a-z]/.test(step)) return this.#desk.run(step);
+    for (const [pattern, action] of this.#workByHand) {
+      const found = pattern.exec(step);
+      if (found) return action(found[1] ?? '');
+    }
+    return assert.fail(`cannot carry out: ${step}`);
+  }
+
+  readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
+    // These are already so, or only inform.
+    [
+      /^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|Consider the cost|Attach that disk)/,
+      () => {},
+    ],
+    [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
+    [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
+    [
+      /[aA]dd (\S+) to the .*setting hsm-allow-list/,
+      (address) => this.#server.run(`lockholm admin set hsm-allow-list=${address}; lockholm admin reload`),
+    ],
+    [/^Move the file hsms.join .*: (.*)/, (join) => this.#own.run(`mv ../first/hsms.join .; ${join}`)],
+    [
+      /^On that machine, keep this running: lockholm (.*)/,
+      (words) => this.#own.start(words, / keeps HSMs at /),
+    ],
+    [
+      /^On that machine: (.*)/,
+      async (command) => {
+        this.#lastTagCommand = /aws cloudhsmv2 tag-resource .*/.exec(await this.#own.run(command))?.[0] ?? '';
+      },
+    ],
+    [
+      /^Move the folder lockholm-secrets off/,
+      () => this.#own.run(`mv lockholm-secrets ${this.#values.REMOVABLE_DISK}; ${this.#lastTagCommand}`),
+    ],
+    [/^Have three people each run age-keygen/, () => this.#createAgeKeys()],
+    [
+      /^Copy the new seal to that disk/,
+      () => this.#server.run(`cp data/seal ${this.#values.REMOVABLE_DISK}`),
+    ],
+    [/^On your own machine, in a new folder: (.*)/, (command) => this.#own.run(command)],
+    [/^Start Lockholm in that folder, with HTTPS \((.*?)\) .* bucket/, (tls) => this.#startOwnServer(tls)],
+    [/^Copy the data to that server, and delete it here/, () => this.#moveData()],
+  ];
+
+  async #createAgeKeys(): Promise<void> {
+    for (const person of [1, 2, 3]) {
+      const file = join(this.#values.REMOVABLE_DISK ?? '', `${person}.key`);
+      this.#values[`KEY_FILE_${person}`] = file;
+      this.#values[`PUBLIC_KEY_${person}`] = (
+        await this.#own.run(`age-keygen -o ${file}; age-keygen -y ${file}`)
+      ).trim();
+    }
+  }
+
+  /** The old server is the provider's S3 store. */
+  async #startOwnServer(tls: string): Promise<void> {
+    assert.ok(this.#flags.includes(PUBLIC));
+    await this.#server.run('aws s3 mb s3://store');
+    const data = join(this.#server.home, 'data');
+    const store = `--objects s3://store/own --objects-endpoint https://${this.#server.address}:4566 --objects-ca ${authorityPath(data)} --objects-credentials ${data}/credentials`;
+    await this.#own.start(`serve --console-listen off ${tls} ${store}`, SERVING);
+    this.#hasMoved = true;
+  }
+
+  async #moveData(): Promise<void> {
+    const copy = join(this.#own.home, 'copy');
+    await this.#desk.run(`aws s3 mv ${SUBJECT}/paper ${copy} ${this.#profile}`);
+    await this.#own.run(`${OWN_CREDENTIALS} aws s3 mb ${SUBJECT}; aws s3 mv copy ${SUBJECT}/paper`);
+  }
+}
+
+const OWN_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config;';
+
+/** Starts a server, and declares its set-up as the console's first screen advises. */
+async function startReader(closing: AsyncDisposableStack, flags: string, setUp: string): Promise<Reader> {
+  const folder = await temporaryFolder();
+  closing.defer(() => folder.remove());
+  const [server, own] = await createTwoMachines(closing, folder.path);
+  server.env.AWS_SHARED_CREDENTIALS_FILE = 'data/credentials';
+  server.env.AWS_CONFIG_FILE = 'data/config';
+  const disk = join(folder.path, 'removable');
+  await mkdir(disk);
+  await writeFile(join(server.home, 'lockholm.yaml'), '{}');
+  const reader = new Reader(server, own, disk);
+  await reader.restart(flags);
+  await server.run(`lockholm custody declare ${setUp}`);
+  return reader;
+}
+
+test('on a laptop, the steps against an intruder and a thief end', options, async () => {
+  await using closing = new AsyncDisposableStack();
+  const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
+  await reader.storeData();
+  assert.equal(await reader.follow('US government'), 'no');
+  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+  assert.match(await reader.follow('thief'), /only-through$/);
+});
+
+test('on a rented server, the steps against a government end', options, async () => {
+  await using closing = new AsyncDisposableStack();
+  const setUp = '--self-hosted yes --law DE --provider Acme --provider-law US';
+  const reader = await startReader(closing, PUBLIC, setUp);
+  await reader.storeData();
+  assert.equal(await reader.follow('US government'), 'for-ever, no');
+  assert.equal(await reader.follow('provider'), 'no');
+});
+
+test('for a provider’s tenant, the steps against an intruder and the provider end', options, async () => {
+  await using closing = new AsyncDisposableStack();
+  const reader = await startReader(closing, PUBLIC, '--self-hosted no --law US --provider nobody');
+  await reader.becomeTenant();
+  await reader.storeData();
+  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+  assert.equal(await reader.follow('provider'), 'for-now, no');
+  assert.equal(await reader.follow('US government'), 'no');
+});

@@ -1,0 +1,62 @@
+/** Facts of a running server, judged as if its machine were off: the worked cases that are stopped come out. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Facts } from '../../../src/custody/facts.ts';
+import { factsWhileStopped } from '../../../src/server/custody/stopped-server.ts';
+import { type Arrangement, arrange, cluster, type Hsm } from '../../custody/arrangement.ts';
+import { cellsOf } from '../../custody/cells.ts';
+import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
+
+const off = (facts: Facts) => cellsOf(factsWhileStopped(facts, 'host'));
+const hsm = (change: Partial<Hsm>, more: Partial<Arrangement> = {}) =>
+  arrange({ inKms: 'never', hsm: { ...cluster, ...change }, ...more });
+
+const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const reached = (facts: Facts) => {
+  const cells = off(facts);
+  return actors.map((actor) => ({ material: cells.get(`${actor} M`), use: cells.get(`${actor} U`) }));
+};
+
+test('with the machine off, case 2t equals case 2s in every cell', () => {
+  assert.deepEqual(off(arrange({ seal: 'tenant' })), cellsOf(arrange({ seal: 'tenant', running: false })));
+});
+
+test('with the machine off, cases 4 and 5 equal case 5s: connections end and HSMs lock', () => {
+  const case5s = cellsOf(hsm({ state: 'stopped', connected: false }, { running: false }));
+  assert.deepEqual(off(hsm({ connected: false })), case5s);
+  assert.deepEqual(off(hsm({})), case5s);
+});
+
+test('an actor who has both the seal and the sealed data can read it', () => {
+  const open = [both(onlyThrough('operator')), both(alone), both(alone), both(alone)];
+  assert.deepEqual(reached(arrange({})), [...open, both(needs('seal keeper'))]);
+  assert.deepEqual(reached(hsm({ mode: 'unattended' })), [...open, both(needs('seal keeper', 'tenant'))]);
+  const apart = hsm({ mode: 'unattended' }, { seal: 'tenant' });
+  assert.deepEqual(reached(apart), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
+});
+
+test('HSMs on another machine keep running, and accept the password stored on this one', () => {
+  const connected = hsm({ host: 'tenant' });
+  assert.deepEqual(reached(connected).slice(0, 3), [
+    { material: onlyThrough('tenant'), use: onlyThrough('operator', 'tenant') },
+    { material: needs('tenant'), use: alone },
+    { material: needs('tenant'), use: alone },
+  ]);
+  const sealedApart = hsm({ host: 'tenant' }, { seal: 'tenant' });
+  assert.deepEqual(reached(sealedApart).slice(0, 3), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
+});
+
+test('no plaintext passes through a machine that is off', () => {
+  for (const [cell, text] of off(arrange({})))
+    if (cell.endsWith(' P')) assert.equal(text, 'nobody on record', cell);
+});

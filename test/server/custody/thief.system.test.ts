@@ -1,0 +1,98 @@
+/** Runs the printed steps against a thief of the whole machine: those of `custody ask`, and those of `init`. */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import { anyCaller, succeeded } from '../../support/any-service.ts';
+import { lockholmFunction, runShell } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+import { freeAddress } from '../../support/free-address.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startProcess } from '../../support/server.ts';
+import { keepers } from '../seal/commands.ts';
+
+await requirePrograms('bash');
+
+/** Returns a folder with the keys of three people, and a shell there that fills in the words in capitals. */
+function newSite(closing: AsyncDisposableStack, t: TestContext) {
+  const home = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-thief-')));
+  closing.defer(() => rmSync(home, { recursive: true, force: true }));
+  mkdirSync(join(home, 'stick'));
+  for (const [i, { identity }] of keepers.entries()) writeFileSync(join(home, `KEY_FILE_${i + 1}`), identity);
+  async function shell(...lines: readonly string[]): Promise<string> {
+    const script = lines
+      .join('\n')
+      .replace(/PUBLIC_KEY_(\d)/g, (_, n) => keepers[n - 1]?.Recipient ?? '')
+      .replaceAll('DATA_FOLDER', 'data')
+      .replaceAll('REMOVABLE_DISK', 'stick')
+      .replaceAll('YOUR_COUNTRY', 'DE');
+    t.diagnostic(script);
+    const env = { ...programEnvironment, HOME: home };
+    const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, { cwd: home, env });
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  }
+  return { home, shell };
+}
+
+test('the steps against a thief give the promised levels, and let no government in', async (t) => {
+  await using closing = new AsyncDisposableStack();
+  const { home, shell } = newSite(closing, t);
+  const data = join(home, 'data');
+  // The commands run in another folder than that of the settings, which they learn from the server.
+  writeFileSync(join(home, 'settings.yaml'), '');
+  const args = ['--listen', await freeAddress(), '--config', join(home, 'settings.yaml')];
+  const server = await startProcess({ data, args });
+  closing.defer(async () => void (await server.stop()));
+  const Subject = JSON.parse(succeeded(await anyCaller(server)('kms:CreateKey', {}))).KeyMetadata.Arn;
+  assert.match(
+    await shell('lockholm custody declare --self-hosted yes --law DE --provider nobody'),
+    /in force/,
+  );
+  const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject });
+  const seen = [];
+  let answer = await ask('thief');
+  while (answer.After !== undefined) {
+    const { Level, Next, After, Steps } = answer;
+    seen.push([Level, Next]);
+    await shell(...Steps.filter((step) => /^[a-z]/.test(step)));
+    answer = await ask('thief');
+    assert.equal(answer.Level, After.Level, Next);
+  }
+  assert.deepEqual(seen, [
+    ['for-ever', 'Make the seal need two people.'],
+    ['for-now', 'Move the credentials file off the machine.'],
+  ]);
+  assert.deepEqual([answer.Level, (await ask('US government')).Level], ['only-through', 'no']);
+  assert.match(answer.Caveats.join(), /the machine is off.*running or asleep, ask about an intruder/);
+});
+
+test('init declares like the command, and offers a seal that needs people', async (t) => {
+  await using closing = new AsyncDisposableStack();
+  const { home, shell } = newSite(closing, t);
+  const listen = await freeAddress();
+  const printed = await shell(
+    `lockholm init --folder server --law DE --provider nobody --self-hosted yes --seal-needs people \\
+      --public-url https://${listen} --admin-listen 127.0.0.1:0 --recovery-folder safe`,
+  );
+  assert.match(printed, /After every reboot, the server serves nothing until two/);
+  const [data, config] = [join(home, 'server/data'), join(home, 'server/lockholm.yaml')];
+  const server = await startProcess({ data, args: ['--config', config, '--listen', listen] });
+  closing.defer(async () => void (await server.stop()));
+  const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject: 'way:customer-key' });
+  assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['for-ever', 'no']);
+  assert.doesNotMatch((await ask('German government')).Next, /not declared/);
+  const commands = printed
+    .split('\n')
+    .filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
+  await shell(`export LOCKHOLM_CONFIG=${config}`, ...commands);
+  assert.ok(existsSync(join(home, 'safe/seal.generation-1')));
+  assert.equal(
+    (await ask('thief')).Steps.filter((step) => /^Take the recovery folder out/.test(step)).length,
+    1,
+  );
+  renameSync(join(home, 'safe'), join(home, 'stick/safe'));
+  assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['only-through', 'no']);
+});

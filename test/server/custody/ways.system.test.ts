@@ -1,0 +1,194 @@
+/** The comparison of the ways to encrypt, cell by cell, for the four set-ups of docs/reference/custody.md. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { Agent } from 'node:https';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
+import {
+  type CompareEncryptionResponse,
+  type SetUp,
+  wayIdValues,
+} from '../../../src/base/aws/shapes/lockholm.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import { answerParagraphs } from '../../../src/custody/levels.ts';
+import { MAX_WORDS } from '../../../src/server/custody/ask/ask.ts';
+import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
+import { anyCaller, succeeded } from '../../support/any-service.ts';
+import { bucketFlags, searchBucket, startLockholmStore } from '../../support/buckets.ts';
+import { lockholm } from '../../support/command-line.ts';
+import { startProcess, startServer, type TestServer } from '../../support/server.ts';
+import { readCredentials } from '../../system/clients/environment.ts';
+import { temporaryFolder } from '../operator/node.ts';
+
+const words: Readonly<Record<string, string>> = {
+  ever: 'Yes, for ever',
+  now: 'Yes, for now',
+  you: 'Only through you',
+  No: 'No',
+};
+
+/** Expands the answers for ways 1 to 4, 5, 6, 7 and 8. */
+function row(text: string): readonly string[] {
+  const [first = '', ...rest] = text.split(' ').map((word) => words[word] ?? assert.fail(word));
+  return [first, first, first, first, ...rest];
+}
+
+const PROVIDER = row('ever ever now you No');
+const HOME = row('you you you you you');
+const NEVER = row('No No No No No');
+const always = { 'An intruder': row('ever ever now you ever'), 'A thief': row('ever now now you ever') };
+const SELF_HOSTED = ['--self-hosted', '000000000000', '--law', 'owner=Germany'];
+const noLaws = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
+
+interface Case {
+  readonly name: string;
+  readonly declare: readonly string[];
+  /** The same as a "what if". */
+  readonly setUp: SetUp;
+  readonly columns: Readonly<Record<string, readonly string[]>>;
+  /** Parties that have no column. */
+  readonly others?: Readonly<Record<string, readonly string[]>>;
+}
+
+const cases: readonly Case[] = [
+  {
+    name: 'nothing is declared',
+    declare: [],
+    setUp: { RunBy: 'provider', Machine: 'undeclared', ...noLaws },
+    columns: { 'The provider': PROVIDER, 'A government': row('ever ever now you you') },
+  },
+  {
+    name: 'a US provider has a German tenant',
+    declare: ['--provider', 'nobody', '--law', 'operator=US', '--law', 'owner=DE'],
+    setUp: { RunBy: 'provider', Machine: 'own', ...noLaws, OperatorLaws: ['US'], YourLaws: ['DE'] },
+    columns: { 'The provider': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
+  },
+  {
+    name: 'you run the server at a US company',
+    declare: [...SELF_HOSTED, '--provider', 'Acme Hosting', '--law', 'Acme Hosting=USA'],
+    setUp: {
+      RunBy: 'you',
+      Machine: 'rented',
+      Host: 'Acme Hosting',
+      ...noLaws,
+      HostLaws: ['US'],
+      YourLaws: ['DE'],
+    },
+    columns: { 'Acme Hosting': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
+  },
+  {
+    name: 'you run the server on your own hardware in Germany',
+    declare: [...SELF_HOSTED, '--provider', 'nobody'],
+    setUp: { RunBy: 'you', Machine: 'own', ...noLaws, YourLaws: ['DE'] },
+    columns: { 'German government': HOME, 'Any other government': NEVER },
+    others: { 'US government': NEVER },
+  },
+];
+
+async function run(...command: readonly string[]): Promise<void> {
+  const { code, stderr } = await lockholm(command);
+  assert.equal(code, 0, stderr);
+}
+
+async function start(t: TestContext, declare: readonly string[]) {
+  const folder = await temporaryFolder();
+  const [config, data] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'data')];
+  await writeFile(config, '{}');
+  const server = await startServer({ data, args: ['--config', config] });
+  t.after(async () => {
+    await server.stop();
+    await folder.remove();
+  });
+  if (declare.length > 0) await run('custody', 'declare', ...declare, '--config', config, '--data', data);
+  return server;
+}
+
+/** Returns the columns of the comparison, as a tenant gets them. */
+async function columnsOf(server: TestServer, SetUp?: SetUp) {
+  const { Parties, Ways } = JSON.parse(
+    succeeded(await anyCaller(server)('lockholm:CompareEncryption', { SetUp })),
+  ) as CompareEncryptionResponse;
+  return Object.fromEntries(
+    Parties.map(({ Name }, i) => [Name, Ways.map(({ Ratings }) => Ratings[i]?.Answer)]),
+  );
+}
+
+for (const [position, { name, declare, columns, others }] of cases.entries())
+  test(`every cell has the expected answer if ${name}`, async (t) => {
+    const server = await start(t, declare);
+    assert.deepEqual(await columnsOf(server), { ...columns, ...always });
+    for (const [Who, expected] of Object.entries({ ...columns, ...always, ...others, strangers: NEVER }))
+      for (const [index, id] of wayIdValues.entries()) {
+        // The first four ways are one block.
+        if (index > 0 && index < 4) continue;
+        const { Answer, Because, Noticed, Next, After, Way } = await callOperator(server.data, 'AskCustody', {
+          Who,
+          Subject: `way:${id}`,
+        });
+        const text = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).join(' ');
+        assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
+        // The tour checks the cells against real keys, and so the promise of a move to another way.
+        if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
+        // The first screen shows this step below its conclusion, which names the same way.
+        if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Way, 'own-server', text);
+        assert.ok(text.split(' ').length <= MAX_WORDS && !Next.includes('listed steps'), text);
+      }
+    // The previous set-up, as a "what if", must get its own answers.
+    const other = cases.at(position - 1) ?? assert.fail();
+    assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
+  });
+
+test('the steps to a server on your own machine give the promised level', async () => {
+  await using closing = new AsyncDisposableStack();
+  const folder = await temporaryFolder();
+  closing.defer(() => folder.remove());
+  const store = await startLockholmStore();
+  closing.defer(() => store.stop());
+  const [config, theirs] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'provider.yaml')];
+  await run('custody', 'declare', ...(cases[1]?.declare ?? []), '--config', theirs);
+  const provider = await startProcess({ args: ['--config', theirs] });
+  closing.defer(async () => void (await provider.stop()));
+  const Who = 'US government';
+  const { Steps, After } = await callOperator(provider.data, 'AskCustody', {
+    Who,
+    Subject: 'way:default-key',
+  });
+
+  const [declaration = '', start = '', ...others] = Steps;
+  assert.deepEqual(others, []);
+  const command = declaration.split(': lockholm ')[1]?.replace('YOUR_COUNTRY', 'Germany') ?? assert.fail();
+  await run(...command.split(' '), '--config', config);
+  assert.match(start, /^Start Lockholm .*--tls auto.* objects in a bucket of the provider/);
+  const bucket = store.newPrefix();
+  const args = [
+    '--config',
+    config,
+    '--tls',
+    'auto',
+    '--objects',
+    bucket.url,
+    ...bucketFlags('objects', bucket),
+  ];
+  const own = await startProcess({ args });
+  closing.defer(async () => void (await own.stop()));
+
+  const s3 = new S3({
+    ...{ endpoint: own.endpoint, region: 'us-east-1', forcePathStyle: true },
+    credentials: readCredentials(own.credentialsFile),
+    requestHandler: { httpsAgent: new Agent({ ca: await readFile(authorityPath(own.data)) }) },
+  });
+  closing.defer(() => s3.destroy());
+  const Body = 'the salaries of this year';
+  await s3.createBucket({ Bucket: 'payroll' });
+  await s3.putObject({ Bucket: 'payroll', Key: 'a', Body });
+  const { Level, Because } = await callOperator(own.data, 'AskCustody', { Who, Subject: 's3://payroll' });
+  assert.deepEqual([After?.Level, Level], ['no', 'no'], Because);
+  assert.deepEqual(await searchBucket(store, bucket, [Body]), []);
+});
+
+test('the table in docs/ideas.md has the expected answers', async () => {
+  const page = await readFile(join(import.meta.dirname, '../../../docs/ideas.md'), 'utf8');
+  const answers = [...page.matchAll(/^\| \d\. .*\| ([^|]+) \|$/gm)].map(([, answer]) => answer);
+  assert.deepEqual(answers, PROVIDER);
+});

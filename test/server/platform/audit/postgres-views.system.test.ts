@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict';
+import { after, it, type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DAY_MS } from '../../../../src/base/clock.ts';
+import type { EventFacts } from '../../../../src/server/platform/audit/contract.ts';
+import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
+import { Snapshots } from '../../../../src/server/platform/audit/follower/snapshots.ts';
+import { lockholmEvent } from '../../../../src/server/platform/audit/lockholm-event.ts';
+import { openAudit } from '../../../../src/server/platform/audit/open-audit.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../../../src/server/platform/audit/views/deliveries.ts';
+import { Leadership } from '../../../../src/server/platform/database/leader.ts';
+import { openRows } from '../../../../src/server/platform/database/rows.ts';
+import { startPostgres } from '../../../support/postgres.ts';
+import { requirePrograms } from '../../../support/programs.ts';
+import { checkCounters } from './counter-check.ts';
+import { authenticator, emptyDatabase, home } from './postgres.ts';
+import { ACCOUNT, caller, facts, keyArn, material } from './sample.ts';
+
+await requirePrograms('postgres');
+const postgres = await startPostgres();
+after(() => postgres.destroy());
+const url = await postgres.createDatabase();
+
+async function until(isDone: () => Promise<boolean>): Promise<void> {
+  while (!(await isDone())) await delay(10);
+}
+
+async function cluster(t: TestContext) {
+  const { store, database, clock, closing, create } = await emptyDatabase(t, url);
+  const live = new Set<string>();
+  const retention: { days?: number } = {};
+  async function node(name: string) {
+    const [journal, encodeEvent, leader] = [create(name), createEncoder(name), new Leadership()];
+    const parts = { journal, encodeEvent, leader, store, home, clock, tickMs: 2, report: () => undefined };
+    const audit = openAudit({
+      ...parts,
+      node: name,
+      liveNodes: async () => live,
+      retentionDays: () => retention.days,
+    });
+    const session = name.repeat(32);
+    live.add(name);
+    await Promise.all([audit.sessions.opened(session, 'fast'), audit.begin(authenticator)]);
+    closing.defer(() => audit.finish().then(() => journal.close()));
+    closing.defer(audit.lead(await openRows(store, authenticator)));
+    let counter = 0;
+    const use = async (changes: Partial<EventFacts> = {}) => {
+      const uses = [{ keyArn: keyArn(), materialId: material(), session, counter: ++counter }];
+      const next = facts({ name: 'Decrypt', time: ++clock.time, uses, ...changes });
+      await journal.append(encodeEvent(next));
+      return next;
+    };
+    const lead = () =>
+      leader.begin({ get: async () => undefined }, { table: 'setting', id: 'term', version: 0 });
+    return { audit, journal, session, use, lead, leader };
+  }
+  const [a, b] = [await node('a'), await node('b')];
+  const snapshots = new Snapshots({ store, authenticator, name: 'views' });
+  const stored = () =>
+    until(async () => {
+      await a.journal.catchUp();
+      return (await snapshots.load()).index === a.journal.size;
+    });
+  const counters = async () => {
+    await a.journal.catchUp();
+    return checkCounters(a.journal.read(0));
+  };
+  return { a, b, live, retention, database, clock, stored, counters };
+}
+
+it('every node counts each use at once and exactly once, with no leader and with changing ones', async (t) => {
+  const { a, b, stored } = await cluster(t);
+  for (let round = 1; round <= 40; round += 1) {
+    if (round === 5 || round === 30) a.lead();
+    if (round === 15) await a.leader.end().then(b.lead);
+    if (round === 25) await b.leader.end();
+    if (round === 10 || round === 20) await stored();
+    const [writer, reader] = round % 2 ? [a, b] : [b, a];
+    const { id, time } = await writer.use();
+    assert.equal((await reader.audit.lastUsage(keyArn())).last?.eventId, id);
+    assert.equal((await reader.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), round);
+    assert.equal((await reader.audit.accessKeyUse(caller.accessKeyId ?? ''))?.time, time);
+    assert((await reader.audit.deliveries(keyArn())).some(({ lastRead }) => lastRead === time));
+  }
+});
+
+it('the leader closes the sessions of a node that is gone, again after a thaw, and a node closes its own', async (t) => {
+  const { a, b, live, stored, counters } = await cluster(t);
+  a.lead();
+  for (const each of [a, b, b]) await each.use();
+  await stored();
+  assert.equal((await counters()).open.length, 2);
+  live.delete('b');
+  await until(async () => !(await counters()).open.includes(b.session));
+  assert.deepEqual((await counters()).late, []);
+  await b.use();
+  await until(async () => (await counters()).late.length === 0);
+  await a.audit.finish();
+  const { uses, gaps, late, open } = await counters();
+  assert.deepEqual({ uses, gaps, late, open }, { uses: 4, gaps: [], late: [], open: [] });
+});
+
+it('a removed batch is a gap for the custody report, and a forged row is rebuilt', async (t) => {
+  const { a, b, database, stored } = await cluster(t);
+  await database.query(`CREATE FUNCTION lockholm.lose() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+    CREATE TRIGGER lose BEFORE INSERT ON lockholm.log_batch FOR EACH ROW EXECUTE FUNCTION lockholm.lose()`);
+  await b.use();
+  await database.query('DROP TRIGGER lose ON lockholm.log_batch');
+  const { id } = await b.use();
+  assert.deepEqual(
+    (await a.audit.deliveries(ISSUED)).map(({ holder }) => holder),
+    [UNKNOWN_HOLDER],
+  );
+  a.lead();
+  await stored();
+  // A leader could repair the page before the other node meets it.
+  await a.leader.end();
+  await database.query("UPDATE lockholm.stored_row SET content = '[]' WHERE id LIKE 'views/page/%'");
+  await assert.rejects(b.audit.lastUsage(keyArn()), { name: 'RowError' });
+  a.lead();
+  await until(async () => (await b.audit.lastUsage(keyArn()).catch(() => undefined))?.last?.eventId === id);
+});
+
+it("a node finds another's refusals, but not those that reveal a foreign key", async (t) => {
+  const { a, b } = await cluster(t);
+  const refuse = (resource: string) =>
+    a.use({
+      uses: [],
+      errorCode: 'Denied',
+      decision: { action: 'kms:Decrypt', resource, missing: ['resource'], statements: [] },
+    });
+  const [own, foreign] = [await refuse(keyArn()), await refuse(keyArn().replace(ACCOUNT, '444455556666'))];
+  assert.equal((await b.audit.refusals.find(ACCOUNT, own.requestId))?.id, own.id);
+  assert.equal(await b.audit.refusals.find('444455556666', own.requestId), undefined);
+  assert.equal(await b.audit.refusals.find(ACCOUNT, foreign.requestId), undefined);
+});
+
+it('retention waits while it is paused, and views and declarations outlive it', async (t) => {
+  const { a, b, retention, clock, stored } = await cluster(t);
+  const declared = lockholmEvent('DeclarationsChanged', home, clock.now(), {});
+  await a.journal.append(a.audit.encodeEvent(declared));
+  assert.deepEqual(await b.audit.declarations(), [{ id: declared.id, time: declared.time }]);
+  a.journal.keepFrom(Number.POSITIVE_INFINITY);
+  a.lead();
+  for (let day = 0; day < 3; day += 1, clock.time += 2 * DAY_MS) await b.use().then(stored);
+  assert.equal(a.journal.first, 0);
+  retention.days = 1;
+  await until(async () => a.journal.first > 0);
+  assert.deepEqual(await b.audit.declarations(), [{ id: declared.id, time: declared.time }]);
+  assert.equal((await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), 3);
+  assert.deepEqual(await b.audit.deliveries(ISSUED), []);
+});

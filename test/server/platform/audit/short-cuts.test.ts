@@ -1,0 +1,59 @@
+/** The limits of the journal's short cuts: docs/internals/decisions/cost-of-a-call.md. */
+import assert from 'node:assert/strict';
+import { mkdtempDisposable, open, readFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { syncsOnWrite } from '../../../../src/base/files/durable-file.ts';
+import { PreallocatedFile } from '../../../../src/server/platform/audit/journal/local/preallocated-file.ts';
+import { SentBatches } from '../../../../src/server/platform/audit/journal/sent-batches.ts';
+
+test('a batch from the database counts as the node’s own only with the same bytes and MAC', (t) => {
+  t.mock.method(performance, 'now', () => 0);
+  const batch = (data: string, mac: string) => ({ data: Buffer.from(data), mac: Buffer.from(mac) });
+  const [sent, own] = [new SentBatches(), batch('events', 'mac')];
+  const isOwn = (data: string, mac: string): boolean => {
+    sent.add(own);
+    return sent.recognise(batch(data, mac)).data === own.data;
+  };
+  assert.equal(isOwn('events', 'mac'), false, 'a node that does not number keeps nothing');
+  assert.deepEqual(
+    [isOwn('events', 'mac'), isOwn('forged', 'mac'), isOwn('events', 'other')],
+    [true, false, false],
+  );
+});
+
+test('after a slow write, lone writes leave the main thread for a while', {
+  skip: syncsOnWrite === 0,
+}, async (t) => {
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'lockholm-spool-'));
+  const path = join(folder.path, 'spool');
+  const file = await PreallocatedFile.open(path);
+  t.after(() => file.close());
+  await using handle = await open(path);
+  const inPool = t.mock.method(Object.getPrototypeOf(handle), 'write');
+  let [now, step] = [0, 0];
+  t.mock.method(performance, 'now', () => (now += step));
+  const counts: number[] = [];
+  for (const [at, ms] of [0, 20, 20, 2000].entries()) {
+    step = ms;
+    await file.write(Buffer.from(`${at}`), at, true);
+    counts.push(inPool.mock.callCount());
+  }
+  assert.deepEqual([counts, await readFile(path, 'utf8')], [[0, 0, 1, 1], '0123']);
+});
+
+test('a node remembers all its batches until the leader should have numbered them', (t) => {
+  const now = t.mock.method(performance, 'now', () => 0);
+  const batch = (time: number) => ({ time, data: Buffer.from('events'), mac: Buffer.from(`${time}`) });
+  const [sent, own] = [new SentBatches(), [0, 1000, 2000].map(batch)];
+  for (const each of own) {
+    now.mock.mockImplementation(() => each.time);
+    sent.recognise(batch(-1));
+    sent.add(each);
+  }
+  assert.deepEqual(
+    own.map(({ time, data }) => sent.recognise(batch(time)).data === data),
+    [false, true, true],
+  );
+});

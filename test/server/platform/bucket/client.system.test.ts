@@ -1,0 +1,128 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { after, before, describe, test } from 'node:test';
+import { ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
+import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
+import { PART_BYTES } from '../../../../src/server/platform/bucket/upload.ts';
+import {
+  searchBucket,
+  startLockholmStore,
+  startSeaweedFs,
+  type TestStore,
+} from '../../../support/buckets.ts';
+import {
+  type Fault,
+  type FaultyProxy,
+  startFaultyProxy,
+  usualFaults,
+} from '../../../support/faulty-proxy.ts';
+import { skipWithout } from '../../../support/programs.ts';
+import { startServer } from '../../../support/server.ts';
+
+const stores = [
+  { name: 'Lockholm', start: startLockholmStore, skip: false },
+  { name: 'SeaweedFS', start: startSeaweedFs, skip: skipWithout('weed') },
+];
+
+for (const { name, start, skip } of stores) {
+  describe(`a bucket of ${name}`, { skip }, () => {
+    let store: TestStore;
+    let proxy: FaultyProxy;
+    before(async () => {
+      store = await start();
+      proxy = await startFaultyProxy(store.endpoint);
+    });
+    after(() => Promise.all([proxy.stop(), store.stop()]));
+    const open = (choose: FaultyProxy['choose']) => {
+      proxy.choose = choose;
+      return new BucketClient(
+        { ...store.newPrefix(), endpoint: proxy.endpoint },
+        { uploadMemory: PART_BYTES },
+      );
+    };
+    const inTurn =
+      (...faults: (Fault | undefined)[]) =>
+      () =>
+        faults.shift();
+
+    test('objects are written, listed, read and removed in spite of faults', async () => {
+      const bucket = open(usualFaults());
+      await bucket.checkAccess();
+      const objects = Array.from({ length: 30 }, (_, i) => ({
+        key: `a/${100 + i}`,
+        bytes: randomBytes(i * 9000),
+      }));
+      for (const { key, bytes } of objects) assert.ok(await bucket.put(key, bytes, { ifAbsent: true }));
+      const listed = await Array.fromAsync(bucket.list('a/', 'a/109'), ({ key, size }) => [key, size]);
+      assert.deepEqual(
+        listed,
+        objects.slice(10).map(({ key, bytes }) => [key, bytes.length]),
+      );
+      for (const { key, bytes } of objects) assert.deepEqual(await bucket.get(key, bytes.length), bytes);
+      await assert.rejects(bucket.get('a/101', 10), { code: 'damaged' });
+      await assert.rejects(buffer(bucket.read('a/101', { start: 5, end: 9001 })), { code: 'damaged' });
+      await bucket.remove('a/101');
+      assert.deepEqual([await bucket.size('a/101'), await bucket.size('a/102')], [undefined, 18_000]);
+      await assert.rejects(buffer(bucket.read('a/101')), { code: 'missing' });
+    });
+
+    test('large objects share one part of memory, and a cut read resumes', async () => {
+      const bucket = open(inTurn('fail', undefined, 'cut-request', 'lose'));
+      const bytes = randomBytes(2 * PART_BYTES + 5);
+      await Promise.all(['a', 'b'].map((key) => bucket.put(key, bytes)));
+      proxy.choose = inTurn('cut', 'stall', 'cut');
+      assert.ok(
+        (await buffer(bucket.read('b', { start: 3, end: bytes.length - 1 }))).equals(bytes.subarray(3, -1)),
+      );
+    });
+
+    for (const size of [10, PART_BYTES + 1]) {
+      test(`a conditional write of ${size} bytes recognises its own object if the answer is lost`, async () => {
+        const lose = inTurn('lose');
+        const bucket = open(({ headers }) => (headers['if-none-match'] ? lose() : undefined));
+        const bytes = randomBytes(size);
+        assert.equal(await bucket.put('a', bytes, { ifAbsent: true }), true);
+        assert.equal(await bucket.put('a', randomBytes(size), { ifAbsent: true }), false);
+        assert.ok((await bucket.get('a', size))?.equals(bytes));
+      });
+    }
+
+    test('content that fails leaves no object and no parts', async () => {
+      const bucket = open(inTurn());
+      async function* failing() {
+        yield Buffer.alloc(PART_BYTES + 1);
+        throw new Error('no more');
+      }
+      await assert.rejects(bucket.put('a', failing()), /no more/);
+      assert.equal(await bucket.size('a'), undefined);
+      const { Uploads = [] } = await store.s3.send(new ListMultipartUploadsCommand({ Bucket: 'upstream' }));
+      assert.deepEqual(
+        Uploads.filter(({ Key }) => `s3://upstream/${Key}`.startsWith(bucket.url)),
+        [],
+      );
+    });
+
+    test('the search finds a secret in a key and in base64', async () => {
+      const settings = store.newPrefix();
+      await new BucketClient(settings).put('secret-name', Buffer.from(btoa('a secret text.')));
+      const found = await searchBucket(store, settings, ['secret-name', 'secret text', 'another one']);
+      assert.equal(found.length, 2);
+    });
+  });
+}
+
+test('a store with its own certificate authority is reached only with that', async (t) => {
+  const server = await startServer({ args: ['--tls', 'auto'] });
+  t.after(() => server.stop());
+  const settings = {
+    url: 's3://absent',
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials: server.credentialsFile,
+  };
+  const get = (ca: string | null) => new BucketClient({ ...settings, ca }, { attempts: 1 }).get('a', 1);
+  await assert.rejects(get(null), { code: 'unavailable', message: /trusted authority; .* --objects-ca/ });
+  await assert.rejects(get(join(server.data, 'tls/ca.pem')), { code: 'refused', message: /NoSuchBucket/ });
+});

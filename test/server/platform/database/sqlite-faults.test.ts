@@ -1,0 +1,238 @@
+/** The parts of the store's worker, on the test's own thread, where faults can be put under them. */
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { type TestContext, test } from 'node:test';
+import threads from 'node:worker_threads';
+import { lockDataFolder } from '../../../../src/base/files/data-lock.ts';
+import { StoreError } from '../../../../src/server/platform/database/contract.ts';
+import { createEraser } from '../../../../src/server/platform/database/eraser.ts';
+import { connect, openDatabase } from '../../../../src/server/platform/database/sqlite/database.ts';
+import type { ErasureOutcome } from '../../../../src/server/platform/database/sqlite/erase.ts';
+import { prepareFile } from '../../../../src/server/platform/database/sqlite/file.ts';
+import type {
+  OperationName,
+  Operations,
+  Reply,
+  Request,
+} from '../../../../src/server/platform/database/sqlite/messages.ts';
+import { FIRST_SCHEMA, newestSchema } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { Service } from '../../../../src/server/platform/database/sqlite/service.ts';
+import { createVolatileFolder } from '../../../support/power-cut.ts';
+import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
+import { row } from './fixtures.ts';
+import { temporaryFolder } from './temporary.ts';
+
+const [SQLITE_IOERR, SQLITE_FULL] = [10, 13];
+
+async function newPath(t: TestContext): Promise<string> {
+  const { path, remove } = await temporaryFolder();
+  t.after(remove);
+  return join(path, 'store.db');
+}
+
+/** Serves a new store. The calls of one tick form a batch, and `replies` has every answer. */
+async function serve(t: TestContext, keepChanges = 10) {
+  const path = await newPath(t);
+  const db = openDatabase(path);
+  t.after(() => db[Symbol.dispose]());
+  const [calls, batch, replies]: [PromiseWithResolvers<unknown>[], Request[], Reply[]] = [[], [], []];
+  const service = new Service(db, { path, keepChanges }, (sent) => {
+    replies.push(...sent);
+    for (const reply of sent)
+      if ('failure' in reply) calls[reply.seq]?.reject(reply.failure);
+      else calls[reply.seq]?.resolve(reply.value);
+  });
+  function call<Name extends OperationName>(op: Name, args: Operations[Name]['args']) {
+    const pending = Promise.withResolvers<unknown>();
+    if (batch.length === 0) queueMicrotask(() => service.handle(batch.splice(0)));
+    batch.push({ seq: calls.push(pending) - 1, op, ...args } as unknown as Request);
+    return pending.promise as Promise<Operations[Name]['result']>;
+  }
+  return { db, call, replies };
+}
+
+/** Replaces the thread of each erasure by one that reports this outcome. */
+const erasuresEndWith = (outcome: ErasureOutcome) =>
+  replaceBuiltin(
+    threads,
+    'Worker',
+    class extends EventEmitter {
+      constructor() {
+        super();
+        setImmediate(() => this.emit('message', outcome));
+      }
+    },
+  );
+
+const LOSE_PAGE =
+  "CREATE TABLE lost (a); PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'lost'";
+function alter(path: string, sql: string): void {
+  using db = new DatabaseSync(path, { defensive: false });
+  db.exec(sql);
+}
+
+for (const [what, sql, code, message] of [
+  ['of another program', 'PRAGMA application_id = 1', 'corrupt', /another program/],
+  ['of an earlier schema', `PRAGMA user_version = ${FIRST_SCHEMA - 1}`, 'earlier-schema', /store\.db/],
+  [
+    'of the next schema',
+    `PRAGMA user_version = ${newestSchema() + 1}`,
+    'newer-schema',
+    /Nothing was changed/,
+  ],
+  ['with a page that belongs to no table', LOSE_PAGE, 'corrupt', /is damaged/],
+] as const)
+  test(`a database ${what} is not opened`, async (t) => {
+    const path = await newPath(t);
+    openDatabase(path).close();
+    alter(path, sql);
+    assert.throws(() => openDatabase(path), { code, message });
+  });
+
+test('a start does not check every page of a large store', async (t) => {
+  const path = await newPath(t);
+  openDatabase(path).close();
+  alter(path, LOSE_PAGE);
+  fs.truncateSync(path, 129 * 2 ** 20);
+  assert.doesNotThrow(() => openDatabase(path).close());
+});
+
+test('a migration that fails or is missing stops the start', async (t) => {
+  const path = await newPath(t);
+  assert.throws(() => connect(path, (db) => db.exec('nonsense')), /syntax error/);
+  using _ = replaceBuiltin(fs, 'readdirSync', () => ['0009-schema.sql', '0011-journal.sql']);
+  assert.throws(newestSchema, /0011-journal\.sql is out of order/);
+});
+
+test('the name of a new store survives a power cut', async (t) => {
+  const { folder, cutPower } = await createVolatileFolder(t);
+  prepareFile(join(folder, 'store.db'));
+  assert.deepEqual(fs.readdirSync(cutPower()), ['store.db']);
+  assert.throws(() => prepareFile(join(folder, 'absent', 'store.db')), /cannot be made/);
+});
+
+test("the database and its log must belong together, and to the server's user alone", async (t) => {
+  const path = await newPath(t);
+  const prepare = () => prepareFile(path);
+  fs.writeFileSync(`${path}-wal`, 'log', { mode: 0o600 });
+  assert.throws(prepare, { code: 'corrupt' });
+  fs.writeFileSync(path, 'database', { mode: 0o600 });
+  for (const name of [path, `${path}-wal`]) {
+    fs.chmodSync(name, 0o640);
+    assert.throws(prepare, /open to other users/);
+    fs.chmodSync(name, 0o600);
+  }
+  using _access = replaceBuiltin(fs, 'accessSync', failingWith('EACCES'));
+  assert.throws(prepare, /cannot be read and written/);
+  using _user = replaceBuiltin(process, 'geteuid', () => fs.statSync(path).uid + 1);
+  assert.throws(prepare, /belongs to user/);
+});
+
+test('a lock that cannot be created names the cause, and is not called foreign', async (t) => {
+  await assert.rejects(lockDataFolder(await newPath(t), 'lock'), /cannot be locked: ENOENT/);
+});
+
+test('the writes of a batch come before its reads, and each request gets one answer', async (t) => {
+  const { call, replies } = await serve(t);
+  const answers = await Promise.all([call('position', {}), call('commit', { change: { put: [row('a')] } })]);
+  assert.deepEqual(answers, ['1', { position: '1' }]);
+  assert.equal(replies.length, 2);
+});
+
+test('a write that fails does not fail its group, and batches of events are read in pages', async (t) => {
+  const { call } = await serve(t);
+  const commit = (id: bigint) =>
+    call('commit', { change: { batch: { id, data: Buffer.alloc(10), mac: Buffer.alloc(1) } } });
+  await Promise.all([commit(1n), assert.rejects(commit(1n), { code: 'conflict' }), commit(2n)]);
+  const { batches, next } = await call('batches', { ids: [1n, 2n], bytes: 10 });
+  assert.deepEqual([batches.map(({ id }) => id), next], [[1n], 2n]);
+});
+
+for (const [commits, keepChanges, feedStart] of [
+  [999, 10, '0'],
+  [1000, 10, '990'],
+  [1000, 2000, '0'],
+] as const)
+  test(`after ${commits} commits, a feed that keeps ${keepChanges} begins at ${feedStart}`, async (t) => {
+    const { call } = await serve(t, keepChanges);
+    await Promise.all(Array.from({ length: commits }, () => call('commit', { change: {} })));
+    assert.equal((await call('cut', {})).feedStart, feedStart);
+    await call('close', {});
+  });
+
+test('a store that has lost its position or a table says so', async (t) => {
+  const { db, call } = await serve(t);
+  db.exec('DELETE FROM meta; DROP TABLE ledger');
+  for (const op of ['position', 'cut'] as const)
+    await assert.rejects(call(op, {}), { code: 'corrupt', message: /lost its position/ });
+  await assert.rejects(call('usage', { account: undefined }), {
+    code: 'unavailable',
+    message: /no such table/,
+  });
+});
+
+test('a closed cut is not read, and a closed store is not erased', async (t) => {
+  const { call } = await serve(t);
+  const { cut } = await call('cut', {});
+  await call('closeCut', { cut });
+  await assert.rejects(call('readLedger', { cut }), { message: /was cancelled/ });
+  await call('close', {});
+  await assert.rejects(call('erase', {}), { message: 'the store is closed' });
+});
+
+test('an erasure that a reader blocks, or that lacks space, fails alone', async (t) => {
+  const { call } = await serve(t);
+  for (const [outcome, expected] of [
+    [{ isBlocked: true }, { code: 'unavailable', message: /another process is reading/ }],
+    [{ message: 'no space', errcode: SQLITE_FULL }, { code: 'full' }],
+  ] as const) {
+    using _ = erasuresEndWith(outcome);
+    await assert.rejects(call('erase', {}), expected);
+    assert.equal(await call('position', {}), '0');
+  }
+});
+
+test('after the disk has failed once, nothing is read, written or erased', async (t) => {
+  const { call } = await serve(t);
+  const failed = { code: 'unavailable', message: /the disk failed/ };
+  using _broken = erasuresEndWith({ message: 'I/O error', errcode: SQLITE_IOERR });
+  await assert.rejects(call('erase', {}), failed);
+  using _healed = erasuresEndWith({ isBlocked: false });
+  await assert.rejects(call('position', {}), failed);
+  await assert.rejects(call('commit', { change: {} }), failed);
+  await assert.rejects(call('erase', {}), failed);
+});
+
+test('an erasure does not begin without space for a copy of the rows', async (t) => {
+  const path = await newPath(t);
+  const outcomes: ErasureOutcome[] = [];
+  const space = { ...fs.statfsSync(dirname(path)), bavail: 1, bfree: 1 };
+  using _disk = replaceBuiltin(fs, 'statfsSync', () => space);
+  using _data = replaceBuiltin(threads, 'workerData', path);
+  using _port = replaceBuiltin(threads, 'parentPort', {
+    postMessage: (outcome: ErasureOutcome) => outcomes.push(outcome),
+  });
+  await import('../../../../src/server/platform/database/sqlite/erase-worker.ts');
+  assert.partialDeepStrictEqual(outcomes, [{ errcode: SQLITE_FULL }]);
+});
+
+test("the store's worker does not run on the main thread", () =>
+  assert.rejects(import('../../../../src/server/platform/database/sqlite/worker.ts'), /as a worker only/));
+
+test('a failed erasure stays a problem across restarts, until one succeeds', async (t) => {
+  const path = await newPath(t);
+  const failing = createEraser(
+    { erase: () => Promise.reject(new StoreError('full', 'no space')) },
+    path,
+    () => undefined,
+  );
+  await assert.rejects(failing.erase(), { code: 'full' });
+  assert.equal(failing.problem(), 'no space');
+  const restart = () => createEraser({ erase: async () => 'erased' }, path, () => undefined);
+  assert.match(restart().problem() ?? '', /before the last restart/);
+  await restart().erase();
+  assert.equal(restart().problem(), undefined);
+});

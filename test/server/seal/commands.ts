@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { decryptWithIdentities } from '../../../src/base/crypto/age.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import type { SealState } from '../../../src/keys/seal/state.ts';
+
+export const keepers = await Promise.all(
+  ['ana', 'ben', 'cho'].map(async (Name) => {
+    const identity = await generateX25519Identity();
+    return { Name, identity, Recipient: await identityToRecipient(identity) };
+  }),
+);
+
+export const twoOfThree = {
+  Kind: 'quorum',
+  Threshold: 2,
+  Custodians: keepers.map(({ Name, Recipient }) => ({ Name, Recipient })),
+} as const;
+
+/** Returns a custodian's decrypted share of the newest quorum. */
+export async function shareOf(name: string, { Slots }: SealState): Promise<string> {
+  const share = Slots.flatMap(({ Custodians = [] }) => Custodians).findLast(({ Name }) => Name === name);
+  const identity = keepers.find(({ Name }) => Name === name)?.identity ?? '';
+  return (await decryptWithIdentities(identity, share?.Share ?? '')) ?? assert.fail(`${name} has no share`);
+}
+
+/** Waits until a server answers on the folder with such a state. */
+export async function sealWhen(data: string, holds: (state: SealState) => unknown): Promise<SealState> {
+  for (; ; await delay(50)) {
+    const state = await callOperator(data, 'DescribeSeal', {}).catch(() => undefined);
+    if (state !== undefined && holds(state)) return state;
+  }
+}
+
+export async function sendShares(data: string, ...names: readonly string[]): Promise<void> {
+  const state = await sealWhen(data, () => true);
+  for (const name of names) await callOperator(data, 'Unseal', { Share: await shareOf(name, state) });
+}

@@ -1,0 +1,31 @@
+/** The names that `hsm-host` had for the machine of a cluster are recorded, because declared facts use them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { HostClient } from '../../../../src/keys/hsm-host/client.ts';
+import { HsmHosts } from '../../../../src/keys/hsm-host/hosts.ts';
+import type { CloudHsm } from '../../../../src/server/services/cloudhsm/cloudhsm.ts';
+import { progressOf } from '../../../../src/server/services/cloudhsm/cluster/progress.ts';
+import type { ClusterRecord, StoredCluster } from '../../../../src/server/services/cloudhsm/cluster.ts';
+
+const accountRegion = { account: '000000000000', region: 'us-east-1', id: 'cluster-aaaaaaaaaaa', hsms: [] };
+const namesAfter = (cluster: Partial<ClusterRecord>, connected: { machine?: string; machineId?: string }) => {
+  const host = new HsmHosts([{ ...connected, options: {} } as HostClient]);
+  const stored = {
+    id: 'row',
+    version: 1,
+    value: { ...accountRegion, ...cluster },
+  } as unknown as StoredCluster;
+  const [put] = progressOf(stored, { host } as unknown as CloudHsm)?.change.put ?? [];
+  return (put?.value as ClusterRecord | undefined)?.machines?.[0]?.names;
+};
+
+test('each name of the HSM machine is recorded once, and no name of another machine', () => {
+  const reached = { machine: 'tenants', machineId: 'm' };
+  assert.deepEqual(namesAfter({ elsewhere: 'm' }, reached), ['tenants']);
+  assert.deepEqual(namesAfter({ elsewhere: 'm', machineNames: ['old'] }, reached), ['old', 'tenants']);
+  assert.equal(namesAfter({ elsewhere: 'm', machineNames: ['tenants'] }, reached), undefined);
+  assert.equal(namesAfter({ elsewhere: 'another' }, reached), undefined);
+  // A cluster on the server's own machine, while the other one cannot be reached yet.
+  assert.equal(namesAfter({}, { machine: 'tenants' }), undefined);
+  assert.equal(namesAfter({}, {}), undefined);
+});

@@ -1,0 +1,195 @@
+/** The rules for definitions that need no server. */
+
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { Call } from '../../../src/base/aws/call.ts';
+import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
+import { allTables, tables } from '../../../src/server/operator/subsystems.ts';
+import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
+import { FIRST_SCHEMA, newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
+import type { Table } from '../../../src/server/platform/database/table.ts';
+import { buildService } from '../../../src/server/platform/service/build.ts';
+import type { OperationRow, ServiceCall } from '../../../src/server/platform/service/operation.ts';
+import { created, existing } from '../../../src/server/platform/service/resolvers.ts';
+import type { RewrapCursor } from '../../../src/server/seal/domain-keys/rewrap.ts';
+import { rewrapPage } from '../../../src/server/seal/domain-keys/rewrap.ts';
+import { guardTokens } from '../../../src/server/seal/domain-keys/token-guard.ts';
+import { tokenTables } from '../../../src/server/seal/domain-keys/token-rows.ts';
+import { services } from '../../../src/server/services/index.ts';
+import { kmsService } from '../../../src/server/services/kms/index.ts';
+import { keyResource } from '../../../src/server/services/kms/resources.ts';
+import { compatibility } from '../../../tools/generate-compatibility.ts';
+import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/kms.ts';
+
+const build = (row: Partial<OperationRow<null>>) => {
+  const bind = () => ({ resolve: () => ({ resolved: null, targets: [] }), run: () => 'done' });
+  const operations: OperationRow<null>[] = [
+    { name: 'Encrypt', readOnly: true, accepts: 'all', audit: [], bind, ...row },
+  ];
+  return buildService({ ...kmsService, operations }, null).operations.get('Encrypt');
+};
+
+test('an operation cannot journal a sensitive or unknown member', () => {
+  for (const member of ['Plaintext', 'GrantTokens'])
+    assert.throws(() => build({ audit: [member] }), /sensitive member/);
+  assert.throws(() => build({ audit: ['Other'] }), /its input lacks/);
+  assert.throws(() => build({ name: 'Other' }), /not in the model/);
+});
+
+test('a member that an operation does not accept is refused', () => {
+  const run = (input: object) => build({ accepts: ['KeyId'] })?.run(input, {} as Call, null);
+  assert.equal(run({ KeyId: 'a' }), 'done');
+  assert.throws(() => run({ KeyId: 'a', DryRun: false }), { code: 'UnsupportedOperationException' });
+});
+
+test('a resource of another account is found only if its type has policies, which then apply', async () => {
+  const rows = { get: async () => ({ value: { policy: 'text', tags: [] } }) } as unknown as Rows;
+  const call = { account: ACCOUNT, region: REGION } as ServiceCall;
+  const Id = `arn:aws:kms:${REGION}:${OTHER_ACCOUNT}:key/a`;
+  const resolve = (type: typeof keyResource) => existing(type, 'Id')({ Id }, call, { rows }, 'kms:Sign');
+  assert.partialDeepStrictEqual((await resolve(keyResource)).targets, [
+    { account: OTHER_ACCOUNT, policy: 'text' },
+  ]);
+  assert.throws((await resolve({ ...keyResource, policy: 'none' })).resolved, { code: 'NotFoundException' });
+});
+
+const create = (Tags: readonly object[], present?: object) => {
+  const rows = { get: async () => present && { value: present } } as unknown as Rows;
+  const input = { Name: 'a', Tags };
+  return created(keyResource, 'Name')(
+    input,
+    { account: ACCOUNT, region: REGION } as ServiceCall,
+    { rows },
+    'kms:CreateKey',
+  );
+};
+
+test('creating a resource whose name is taken is authorised with the stored tags and policy', async () => {
+  const present = { policy: 'text', tags: [{ Key: 'env', Value: 'prod' }] };
+  const [target] = (await create([{ Key: 'env', Value: 'test' }], present)).targets;
+  assert.deepEqual(target?.conditions?.('aws:resourcetag/env'), ['prod']);
+  assert.equal(target?.policy, 'text');
+});
+
+test('policies see a missing key or value of a tag as empty', async () => {
+  const [target] = (await create([{ Key: 'env' }, {}])).targets;
+  assert.deepEqual(target?.conditions?.('aws:requesttag/env'), ['']);
+  assert.deepEqual(target?.conditions?.('aws:tagkeys'), ['env', '']);
+});
+
+test('an operation cannot accept tags in a member that policies do not see', () => {
+  const having = (name: string, shape: Shape = { type: 'string' }): StructureShape => ({
+    type: 'structure',
+    members: { [name]: shape },
+    required: [],
+  });
+  for (const input of [
+    having('tags'),
+    having('AddTags'),
+    having('Items', { type: 'list', member: having('Tags') }),
+  ]) {
+    const model = { ...kmsService.model, operations: { Put: { name: 'Put', input, output: null } } };
+    const row: OperationRow<null> = {
+      name: 'Put',
+      readOnly: false,
+      accepts: 'all',
+      audit: [],
+      bind: () => assert.fail(),
+    };
+    assert.throws(
+      () => buildService({ ...kmsService, model, operations: [row] }, null),
+      /would not see the tags/,
+    );
+  }
+});
+
+test('creating a resource with tags needs the permission to tag', async () => {
+  const { targets } = await create([{ Key: 'a', Value: 'b' }]);
+  assert.deepEqual(
+    targets.map(({ action }) => action),
+    ['kms:CreateKey', 'kms:TagResource'],
+  );
+});
+
+test('a write to a table that no subsystem lists is refused', () => {
+  const store = guardTokens({ commit: () => undefined } as never, {} as never, tables);
+  assert.throws(
+    () => store.commit({ put: [{ table: 'unlisted' } as never] }),
+    /not in the tables of any subsystem/,
+  );
+});
+
+test('a rotation that an older version began visits every table, whatever their order was', async () => {
+  const scanned: string[] = [];
+  const rows = {
+    scan: async ({ name }: Table<object>) => {
+      scanned.push(name);
+      return [];
+    },
+  };
+  let cursor: RewrapCursor | undefined = { table: 'material', after: 'a', seen: 0, rewrapped: 0 };
+  while (cursor !== undefined) cursor = await rewrapPage(cursor, { rows, tables } as never);
+  assert.deepEqual(
+    scanned.sort(),
+    tokenTables(tables)
+      .map(({ name }) => name)
+      .sort(),
+  );
+});
+
+test('tables have distinct names, and backups exclude those that say so', () => {
+  assert.equal(new Set(allTables.map(({ name }) => name)).size, allTables.length);
+  assert.deepEqual(
+    allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
+    [
+      ...['shared-settings', 'node', 'leader', 'ledger-count', 'console-key', 'ended-seal'],
+      ...['backup-progress', 'unsaved-key', 'journal-segment'],
+      ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
+    ],
+  );
+});
+
+test('no service takes the requests of another', () => {
+  const prefixes = services.flatMap(({ model }) => model.metadata.targetPrefix ?? []);
+  for (const names of [prefixes, services.map(({ name }) => name)])
+    assert.deepEqual([...new Set(names)], names);
+});
+
+test('a new table has a migration that names it, so that an older Lockholm refuses the database', () => {
+  const folder = join(import.meta.dirname, '../../../src/server/platform/database/sqlite/migrations');
+  const migrations = readdirSync(folder)
+    .sort()
+    .map((file) => readFileSync(join(folder, file), 'utf8'));
+  for (const { name, sinceSchema } of services.flatMap(({ tables }) => tables))
+    assert.ok(
+      migrations[sinceSchema - FIRST_SCHEMA]?.split(/[\s,.]+/).includes(name),
+      `give ${name} sinceSchema ${newestSchema() + 1}, and run npm run generate`,
+    );
+});
+
+for (const { name, actionPrefix, model, tables, resources, operations, content } of services)
+  test(`${name}: the definition is consistent, and on the compatibility page`, () => {
+    for (const { type, table, tags, encryptedUnder } of resources) {
+      assert.ok(tables.includes(table), `the table of ${type} is not listed`);
+      assert.ok(
+        tags === 'none' || tags.action.startsWith(`${actionPrefix}:`),
+        `${type} is tagged with another service's action`,
+      );
+      assert.ok(
+        encryptedUnder === 'none' || table.onReset === 'clear',
+        `a reset would keep a ${type}, but delete its key`,
+      );
+    }
+    if (operations.some((row) => row.name === 'PutResourcePolicy'))
+      assert.ok(
+        resources.some(({ policy }) => policy !== 'none'),
+        'policies are stored, but never applied',
+      );
+    assert.equal(
+      tables.some(({ files }) => files !== 'none'),
+      content !== 'none',
+    );
+    assert.ok(compatibility().includes(`## ${model.metadata.serviceFullName} (`));
+  });

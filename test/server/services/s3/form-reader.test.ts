@@ -1,0 +1,42 @@
+/** Forms that arrive in pieces of any size. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { FormReader } from '../../../../src/server/services/s3/requests/form-reader.ts';
+
+const BOUNDARY = 'X-----X';
+const part = (name: string, value: string): string =>
+  `--${BOUNDARY}\r\nContent-Disposition: form-data; name="${name}"; filename="a \\"b\\".txt"\r\n\r\n${value}\r\n`;
+/** Each is nearly the end of the file. */
+const file = `\r\n--X-----\r\n--\r\n\r\n--${BOUNDARY.slice(1)}\r\n--x-----x\r`;
+const form = `ignored\r\n${part('Key', 'k\r\n')}${part('empty', '')}${part('file', file)}${part('submit', 'x')}--${BOUNDARY}--`;
+
+async function* piecesOf(text: string, size: number): AsyncGenerator<Buffer> {
+  const bytes = Buffer.from(text);
+  for (let at = 0; at < bytes.length; at += size) yield Buffer.from(bytes.subarray(at, at + size));
+}
+
+async function read(text: string, size: number) {
+  const reader = new FormReader(piecesOf(text, size), BOUNDARY);
+  const found = await reader.readFields();
+  const content = Buffer.concat(await Array.fromAsync(reader.content())).toString();
+  return { ...found, content };
+}
+
+test('a form parses the same however it is split', async () => {
+  const expected = {
+    fields: [
+      ['key', 'k\r\n'],
+      ['empty', ''],
+    ],
+    file: { fileName: 'a "b".txt' },
+    content: file,
+  };
+  for (let size = 1; size <= form.length; size++)
+    assert.deepEqual(await read(form, size), expected, `${size}`);
+});
+
+test('a form truncated at any point is refused', async () => {
+  const end = form.indexOf(file) + file.length + `\r\n--${BOUNDARY}`.length;
+  for (let length = 0; length < end; length++)
+    await assert.rejects(read(form.slice(0, length), 7), /form-data|number of bytes/, `${length}`);
+});

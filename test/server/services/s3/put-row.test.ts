@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { test } from 'node:test';
+import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
+import type { S3, S3Call } from '../../../../src/server/services/s3/model/s3.ts';
+import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { putRow } from '../../../../src/server/services/s3/model/versions/put-row.ts';
+import { temporaryFolder } from './object-file.ts';
+
+const MIB = 1024 * 1024;
+
+test('space written for small objects while the engine was unavailable is reclaimed', async () => {
+  await using folder = await temporaryFolder();
+  const packs = await Packs.open(folder.path('packs'));
+  const rows = {
+    peek: () => undefined,
+    get: async () => ({ value: { account: 'own' } }),
+    scan: async () => [],
+  };
+  const reclaimer = new StorageReclaimer({
+    rows,
+    packs,
+    failed: assert.ifError,
+  } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
+  const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
+  const s3 = { content: { packs }, reclaimer, rows, keys } as unknown as S3;
+  const call = { account: 'own', commit: () => assert.fail('it has no key') } as unknown as S3Call;
+  const put = async (): Promise<string> => {
+    const packed = packs.add(randomBytes(MIB));
+    const wrap = Promise.reject(new Error('the engine is away'));
+    wrap.catch(() => undefined);
+    const written = {
+      gmac: '',
+      generation: '00'.repeat(16),
+      manifest: { size: MIB },
+      checksums: [],
+      wrap,
+      packed,
+    };
+    const head = { etag: '', headers: {}, metadata: {} };
+    const target = { name: 'bucket', key: 'key', bucket: undefined };
+    await assert.rejects(putRow({ written, head, conditions: {} }, target, call, s3), /engine is away/);
+    await packed.durable;
+    return packs.path(packed.place);
+  };
+  const first = await put();
+  for (let i = 0; i < 32; i++) await put();
+  assert.ok(existsSync(first));
+  // As the next write does that finds the disk full.
+  reclaimer.compactPacks();
+  while (existsSync(first)) await new Promise((resolve) => setTimeout(resolve, 10));
+  await reclaimer.close();
+  await packs.close();
+});

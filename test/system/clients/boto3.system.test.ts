@@ -1,0 +1,14 @@
+import { after, before, test } from 'node:test';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer, type TestServer } from '../../support/server.ts';
+import { runPythonSuite } from './python-suite.ts';
+
+await requirePrograms('python-clients');
+
+let server: TestServer;
+before(async () => {
+  server = await startServer();
+});
+after(() => server.stop());
+
+test('boto3 takes a key through its whole life cycle', () => runPythonSuite('boto3_life', server, 19));

@@ -1,0 +1,187 @@
+import assert from 'node:assert/strict';
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { request } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
+import { lockholm } from '../../support/command-line.ts';
+import { fileNeedsOneServer } from '../../support/one-server.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer, type TestServer } from '../../support/server.ts';
+import { readCredentials } from './environment.ts';
+import { runPythonSuite } from './python-suite.ts';
+
+await fileNeedsOneServer('uses --dev');
+await requirePrograms('python-clients');
+
+const KEY = '11111111-2222-3333-4444-555555555555';
+const INITIAL_KEY = '00000000-2222-3333-4444-555555555555';
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-dev-'));
+const init = join(folder, 'init.yaml');
+writeFileSync(init, `keys: [{id: ${INITIAL_KEY}, aliases: [alias/initial]}]\n`);
+
+let server: TestServer;
+before(async () => {
+  server = await startServer({ args: ['--dev', '--init', init] });
+});
+after(async () => {
+  await server.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test('code with test credentials runs unchanged', () =>
+  runPythonSuite('boto3_dev', server, 5, {
+    AWS_ENDPOINT_URL: server.endpoint,
+    AWS_SHARED_CREDENTIALS_FILE: '',
+  }));
+
+const CREDENTIAL = 'AWS4-HMAC-SHA256 Credential=test/20260101/us-east-1';
+
+/** The status and text of a request that no SDK would sign so. */
+const send = (
+  method: string,
+  path: string,
+  headers: Readonly<Record<string, string>>,
+  body = '',
+): Promise<readonly [status: number | undefined, text: string]> =>
+  new Promise((resolve, reject) => {
+    const Authorization = `${CREDENTIAL}/s3/aws4_request, SignedHeaders=host, Signature=none`;
+    request(server.endpoint + path, { method, headers: { Authorization, ...headers } }, async (response) =>
+      resolve([response.statusCode, (await response.setEncoding('utf8').toArray()).join('')]),
+    )
+      .once('error', reject)
+      .end(body);
+  });
+
+const hashed = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+
+test('chunk framing is checked, but chunk signatures are not', async () => {
+  assert.equal((await send('PUT', '/chunks', hashed))[0], 200);
+  const chunked = {
+    'x-amz-content-sha256': 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD',
+    'content-encoding': 'aws-chunked',
+    'x-amz-decoded-content-length': '5',
+  };
+  const signature = `;chunk-signature=${'0'.repeat(64)}\r\n`;
+  const body = `5${signature}hello\r\n0${signature}\r\n`;
+  assert.deepEqual(await send('PUT', '/chunks/a', chunked, body), [200, '']);
+  assert.deepEqual(await send('GET', '/chunks/a', hashed), [200, 'hello']);
+  assert.deepEqual(await send('GET', '/a', { ...hashed, host: 'chunks.localhost:4566' }), [200, 'hello']);
+  assert.equal((await send('PUT', '/chunks/b', chunked, body.replace('hello', 'hel')))[0], 400);
+});
+
+test("LocalStack's health check is answered", async () => {
+  const response = await fetch(`${server.endpoint}/_localstack/health`);
+  assert.equal(response.status, 200);
+  assert.partialDeepStrictEqual(await response.json(), { services: { kms: 'running', s3: 'running' } });
+});
+
+test('a reset leaves only the resources of the init file', async () => {
+  const kms = new KMSClient({
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
+  });
+  const chosen = (TagValue: string) =>
+    kms.send(new CreateKeyCommand({ Tags: [{ TagKey: '_custom_id_', TagValue }] }));
+  await chosen(KEY);
+  await assert.rejects(chosen(KEY), { name: 'AlreadyExistsException' });
+  await assert.rejects(chosen('mine'), { name: 'UnsupportedOperationException' });
+  const reset = (headers = {}) => fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST', headers });
+  for (const origin of ['https://example.com', 'http://203.0.113.5'])
+    assert.equal((await reset({ origin })).status, 400);
+  const puts = async () => {
+    for (const path of ['/fresh', '/fresh/a']) assert.equal((await send('PUT', path, hashed))[0], 200);
+  };
+  await puts();
+  assert.equal((await reset()).status, 200);
+  const { Keys } = await kms.send(new ListKeysCommand());
+  assert.deepEqual(
+    Keys?.map(({ KeyId }) => KeyId),
+    [INITIAL_KEY],
+  );
+  assert.equal((await send('GET', '/fresh/a', hashed))[0], 404);
+  // For a second, the server reuses the key under which it encrypted the first object.
+  await puts();
+  assert.equal((await send('GET', '/fresh/a', hashed))[0], 200);
+  const { KeyMetadata } = await chosen(KEY);
+  assert.equal(KeyMetadata?.KeyId, KEY);
+});
+
+test("a website open in a developer's browser cannot use the server", async () => {
+  for (const refused of [
+    { host: 'rebound.example.com' },
+    { origin: 'https://example.com' },
+    { origin: 'http://bucket.s3-website-us-east-1.amazonaws.com' },
+    { origin: 'null' },
+    { origin: 'file://' },
+    { origin: 'http://203.0.113.5' },
+    { origin: 'http://[2001:db8::1]' },
+    { origin: 'http://192.168.1.9' },
+    { origin: 'http://127.0.0.1.example.com' },
+  ])
+    assert.equal((await send('GET', '/', { ...hashed, ...refused }))[0], 403, JSON.stringify(refused));
+  for (const served of [
+    { host: 'lockholm:4566' },
+    { host: 'host.docker.internal:4566' },
+    { host: 's3.amazonaws.com' },
+    { host: '[::1]:4566' },
+    { origin: 'http://localhost:3000' },
+    { origin: 'http://127.0.0.2:3000' },
+    { origin: 'http://[::1]:3000' },
+    { host: '192.168.1.9:4566', origin: 'http://192.168.1.9:3000' },
+  ])
+    assert.equal((await send('GET', '/', { ...hashed, ...served }))[0], 200, JSON.stringify(served));
+});
+
+test('remote clients are served only if explicitly enabled', async () => {
+  const { code, stderr } = await lockholm(['serve', '--dev', '--listen', '0.0.0.0:0']);
+  assert.equal(code, 2);
+  assert.match(stderr, /--dev-open/);
+});
+
+test('a dev folder stays marked as one, and --dev opens no other folder', async () => {
+  const { data } = server;
+  const custody = () => lockholm(['custody', 'report', '--data', data]);
+  assert.match((await custody()).stdout, /created with --dev/);
+  await server.kill();
+  const checking = await startServer({ data });
+  try {
+    assert.match((await custody()).stdout, /created with --dev/);
+    const client = (credentials: { accessKeyId: string; secretAccessKey: string }) =>
+      new KMSClient({ endpoint: checking.endpoint, region: 'us-east-1', credentials }).send(
+        new CreateKeyCommand(),
+      );
+    await assert.rejects(client({ accessKeyId: 'test', secretAccessKey: 'test' }), /security token/);
+    await client(readCredentials(checking.credentialsFile));
+  } finally {
+    await checking.stop();
+  }
+  const other = await startServer();
+  await other.kill();
+  try {
+    const refused = await lockholm(['serve', '--dev', '--data', other.data, '--listen', '127.0.0.1:0']);
+    assert.equal(refused.code, 1);
+    assert.match(refused.stderr, /created without --dev/);
+  } finally {
+    await other.stop();
+  }
+});
+
+test('an in-memory server can be awaited, and leaves no files', async () => {
+  const starting = startServer({ data: ':memory:', args: ['--dev'], listen: '127.0.0.1:0' });
+  const { endpoint, pid, stop } = await starting;
+  const isThere = () =>
+    [tmpdir(), '/dev/shm']
+      .filter((folder) => existsSync(folder))
+      .flatMap((folder) => readdirSync(folder))
+      .some((name) => name.startsWith(`lockholm-run-${pid}-`));
+  assert.ok(isThere());
+  assert.equal((await lockholm(['admin', 'wait', '--endpoint', endpoint])).code, 0);
+  await stop();
+  assert.ok(!isThere());
+  const { code, stderr } = await lockholm(['admin', 'wait', '--endpoint', endpoint, '--timeout', '0.2']);
+  assert.equal(code, 1);
+  assert.match(stderr, /is not ready after 0.2 s: /);
+});

@@ -1,0 +1,39 @@
+/** Runs the commands of docs/operate/backup.md in order, with `--tls auto`. */
+import assert from 'node:assert/strict';
+import { mkdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { temporaryFolder } from '../../server/operator/node.ts';
+import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+
+test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {
+  const { path: cwd, remove } = await temporaryFolder();
+  t.after(remove);
+  for (const name of ['seal', 'backups']) await mkdir(join(cwd, name), { mode: 0o700 });
+  const page = shellBlocks('docs/operate/backup.md')
+    .join('WHEN=$(date -u +%FT%TZ)\n')
+    .replaceAll('/mnt', cwd)
+    .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
+    .replace('account resume', '$& --yes')
+    .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
+    .replace(/^lockholm (serve .*) &$/gm, '$1');
+  const env = {
+    ...programEnvironment,
+    PATH: process.env.PATH ?? '',
+    LOCKHOLM_LISTEN: '127.0.0.1:0',
+    LOCKHOLM_TLS: 'auto',
+  };
+  const { code, stdout, stderr } = await runShell([lockholmFunction, serveFunction, page].join('\n'), {
+    cwd,
+    env,
+  });
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /The drill passed.*All accounts are resumed.*is resumed.*now begins at/s);
+  assert.match(stdout, /serve --data \S+new --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
+  assert.match(stdout, /lacks nothing.*left nothing behind/s);
+  assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
+  assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);
+  for (const name of ['tls/ca.pem', 'tls/ca.key'])
+    assert.deepEqual(await readFile(join(cwd, 'new', name)), await readFile(join(cwd, 'data', name)));
+});

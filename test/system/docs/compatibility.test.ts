@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { operations as hsmOperations } from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import { operations } from '../../../src/base/aws/shapes/kms.ts';
+import { compatibility } from '../../../tools/generate-compatibility.ts';
+import { testedTools } from '../../../tools/tested-tools.ts';
+import { startKms, type TestKms } from '../../support/kms.ts';
+import { validInput } from '../../support/valid-input.ts';
+
+let kms: TestKms;
+before(async () => {
+  kms = await startKms();
+});
+after(() => kms.stop());
+
+const page = join(import.meta.dirname, '../../../docs/reference/compatibility.md');
+
+test('the page matches the output of its generator', async () => {
+  assert.equal(await readFile(page, 'utf8'), compatibility());
+});
+
+test('each operation answers as the page says', async () => {
+  const said = await saidOf('AWS Key Management Service');
+  assert.deepEqual([...said.keys()].sort(), Object.keys(operations).sort());
+  for (const [name, { input }] of Object.entries(operations)) {
+    const outcome = await kms.call(name, validInput(input)).then(
+      () => 'answered',
+      (error) => error.code,
+    );
+    assert.equal(outcome === 'UnsupportedOperationException', said.get(name) === 'no', `${name}: ${outcome}`);
+  }
+});
+
+test('each operation of CloudHSM is on the page', async () => {
+  const said = await saidOf('AWS CloudHSM V2');
+  assert.deepEqual([...said.keys()].sort(), Object.keys(hsmOperations).sort());
+});
+
+test('the summary counts against the whole of IAM', async () => {
+  const built = [...(await saidOf('AWS Identity')).values()].filter((said) => said === 'yes').length;
+  assert.ok(compatibility().includes(`| AWS Identity and Access Management | ${built} | 210 |`));
+});
+
+test('the tools that tests run are listed with the versions that are pinned', async () => {
+  const files = ['../../requirements.txt', '../../support/programs.ts', '../../../package.json'];
+  const pins = (await Promise.all(files.map((file) => readFile(join(import.meta.dirname, file))))).join();
+  for (const { name, version } of testedTools.filter((tool) => tool.test !== undefined))
+    for (const [number] of version.matchAll(/[0-9.]+/g))
+      assert.ok(pins.includes(number), `${name} ${number}`);
+});
+
+/** Returns what the section says about each operation. */
+async function saidOf(service: string): Promise<ReadonlyMap<string, string>> {
+  const text = await readFile(page, 'utf8');
+  const section = text.split(/^## /m).find((each) => each.startsWith(service)) ?? '';
+  const lines = section.matchAll(/^\| (\w+) \| (yes|no) \|/gm);
+  return new Map([...lines].map(([, name = '', built = '']) => [name, built]));
+}

@@ -1,0 +1,55 @@
+/** Runs the shell blocks of docs/reference/custody.md in their order, as a reader would. */
+import assert from 'node:assert/strict';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer, type TestServer } from '../../support/server.ts';
+import { clientEnvironment, python, root } from '../clients/environment.ts';
+
+await requirePrograms('python-clients', 'bash');
+
+let server: TestServer;
+let folder: string;
+before(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'lockholm-custody-'));
+  server = await startServer();
+});
+after(async () => {
+  await server.stop();
+  await rm(folder, { recursive: true, force: true });
+});
+
+/** The settings that the page assumes. */
+const setting = `
+KEY=$(aws kms create-key --query KeyMetadata.KeyId --output text)
+aws kms create-alias --alias-name alias/payroll --target-key-id "$KEY"
+aws s3api create-bucket --bucket invoices > /dev/null
+ln -s '${root}/schemas' schemas
+echo plain > plain
+aws s3api put-object --bucket invoices --key 2026/11 --body plain > /dev/null
+# The preloaded aws command has already read its models, and would write to the real home folder.
+aws() { '${python}' -m awscli "$@"; }
+`;
+
+test('every command on the page works', async () => {
+  const script = [lockholmFunction, setting, ...shellBlocks('docs/reference/custody.md')].join('\n');
+  const { code, stdout, stderr } = await runShell(script, {
+    cwd: folder,
+    env: { ...clientEnvironment(server), HOME: folder, LOCKHOLM_DATA: server.data },
+  });
+  assert.equal(code, 0, `${stdout}\n${stderr}`);
+  const report = JSON.parse(await readFile(join(folder, 'report.json'), 'utf8'));
+  assert.deepEqual(
+    report.subjects.map(({ kind }: { kind: string }) => kind),
+    ['key', 's3-root', 'bucket'],
+  );
+  assert.match(
+    await readFile(join(folder, 'report.html'), 'utf8'),
+    /<h1>Can they read your data without you\?<\/h1>.*Tick the box/s,
+  );
+  assert.match(stdout, /^"for-ever"$/m);
+  assert.match(stdout, /thief-of-disk, material: Yes, for ever/);
+});

@@ -1,0 +1,126 @@
+/** A tenant joins a server with TLS, and follows docs/use/hsms-on-your-machine.md. The tests run in their order. */
+import assert from 'node:assert/strict';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
+import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import * as own from '../../../src/base/aws/shapes/lockholm.ts';
+import { ApiClient } from '../../../src/cli/api-client.ts';
+import { loadProfile } from '../../../src/cli/api-profile.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import { temporaryFolder } from '../../server/operator/node.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+import { freeAddress } from '../../support/free-address.ts';
+import { type HsmMachine, startHsmMachine } from '../../support/hsm-machine.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer } from '../../support/server.ts';
+import { root } from '../clients/environment.ts';
+
+await requirePrograms('python-clients', 'bash');
+const folder = await temporaryFolder();
+const path = (name: string) => join(folder.path, name);
+const [data, listen, hostAddress] = [path('server'), await freeAddress(), await freeAddress()];
+const allow = (networks: string) =>
+  writeFile(path('server.yaml'), `tls: auto\nhsm-allow-list: [${networks}]\n`);
+const start = () => startServer({ data, listen, args: ['--config', path('server.yaml')], isUnready: true });
+await allow('127.0.0.1');
+let server = await start();
+let machine: HsmMachine | undefined;
+after(async () => {
+  await Promise.all([server.stop(), machine?.stop()]);
+  await folder.remove();
+});
+
+const env = {
+  ...programEnvironment,
+  PATH: `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`,
+  HOME: folder.path,
+  AWS_CONFIG_FILE: path('.aws/config'),
+  AWS_SHARED_CREDENTIALS_FILE: path('.aws/credentials'),
+};
+async function shell(script: string): Promise<string> {
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, {
+    cwd: folder.path,
+    env,
+  });
+  assert.equal(code, 0, `${stdout}\n${stderr}`);
+  return stdout;
+}
+const [hostCommand, commands = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
+const startHost = () =>
+  startHsmMachine(path('hsms'), hostAddress, ['--profile', 'shop', '--provider', 'nobody'], env);
+const tenant = async () => new ApiClient(await loadProfile({ data, profile: 'shop' }, env));
+const encrypt = async () =>
+  (await tenant()).call(kms, 'Encrypt', { KeyId: 'alias/papers', Plaintext: Buffer.of(1) });
+const listed = async () => (await (await tenant()).call(own, 'ListHsmMachines', {})).Machines;
+
+test('one file gives aws and lockholm a profile with the endpoint, the CA and the key of the log', async () => {
+  const output = await shell(`lockholm account create --name shop --out shop.join --data server
+    lockholm account join shop.join
+    aws sts get-caller-identity --profile shop
+    lockholm audit verify --profile shop`);
+  assert.match(output, /at https:.*user\/administrator.* is complete /s);
+  assert.doesNotMatch(output, /came with the evidence|secretAccessKey/);
+});
+
+test('the tenant gets a key in HSMs on the machine that it added, which then cannot be removed', async () => {
+  assert.equal(hostCommand?.trim(), 'lockholm hsm host --profile shop --data hsms --provider nobody');
+  machine = await startHost();
+  assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
+  assert.match(
+    await shell(`${commands}\nls hsms/hsm`),
+    /connected\n +added by .*\n +your own\nhsm-\w+\nhsm-\w+\n$/,
+  );
+  const MachineId = (await listed())[0]?.MachineId ?? '';
+  await assert.rejects(
+    (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),
+    /Delete its HSMs first/,
+  );
+});
+
+test('doctor notes that the backup of the server lacks these keys', async () => {
+  const output = await shell('lockholm doctor --config server.yaml --data server || true');
+  assert.match(output, /NOTE hsm-backup: No backup of this server has the keys of key store vault/);
+});
+
+test('a certificate error names AWS_CA_BUNDLE if that overrides the profile', async () => {
+  const AWS_CA_BUNDLE = path('other-ca.pem');
+  await writeFile(AWS_CA_BUNDLE, rootCertificates[0] ?? '');
+  const api = new ApiClient(await loadProfile({ data, profile: 'shop' }, { ...env, AWS_CA_BUNDLE }));
+  await assert.rejects(api.call(kms, 'ListKeys', {}), /other-ca\.pem lacks .* unset AWS_CA_BUNDLE$/);
+});
+
+test('the key works after a rotation of the domain key and a restart of the server', async () => {
+  await shell('lockholm admin domain rotate --data server');
+  await server.stop();
+  server = await start();
+  await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
+  await waitFor('the key', () => encrypt().catch(() => undefined));
+});
+
+test('taking the network off the allow-list disconnects the host and its HSMs', async () => {
+  await allow('');
+  await callOperator(data, 'ReloadSettings', {});
+  await waitFor('the refusal', async () =>
+    (await listed()).find(({ Problem }) => Problem?.includes('hsm-allow-list')),
+  );
+  await waitFor('the key to fail', () => encrypt().then(() => undefined, String));
+});
+
+test('a host that restarts with a new key while the server is down keeps its HSMs', async () => {
+  await allow('127.0.0.0/8');
+  await callOperator(data, 'ReloadSettings', {});
+  await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
+  await Promise.all([server.stop(), machine?.stop()]);
+  await rm(path('hsms/hsm-host-key'));
+  machine = await startHost();
+  server = await start();
+  await waitFor('a locked HSM', async () => {
+    const { Clusters } = await (await tenant()).call(cloudhsm, 'DescribeClusters', {});
+    return Clusters?.[0]?.Hsms?.find(({ StateMessage }) => StateMessage?.includes('unlock'));
+  });
+});

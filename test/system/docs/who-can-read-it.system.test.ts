@@ -1,0 +1,82 @@
+/** Runs the commands of docs/try/who-can-read-it.md: the tour as a reader starts it, and the report of a server. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { CreateKeyCommand } from '@aws-sdk/client-kms';
+import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer } from '../../support/server.ts';
+import { kmsClient, root } from '../clients/environment.ts';
+
+await requirePrograms('bash');
+
+const page = 'docs/try/who-can-read-it.md';
+const [tour = '', report = ''] = shellBlocks(page);
+
+let folder: string;
+before(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'lockholm-tour-page-'));
+});
+after(() => rm(folder, { recursive: true, force: true }));
+
+/** Returns the cells of the numbered rows of all tables in a text. */
+const rowsIn = (text: string, start: RegExp, separator: RegExp): readonly (readonly string[])[] =>
+  text
+    .split('\n')
+    .filter((line) => start.test(line))
+    .map((line) => line.split(separator).filter((cell) => cell !== ''));
+
+const TOUR_MS = 300_000;
+
+test('the tour gives the documented results, and leaves only an HTML page', {
+  timeout: TOUR_MS,
+}, async () => {
+  const env = { ...programEnvironment, HOME: folder, TMPDIR: folder, NO_UPDATE_NOTIFIER: '1' };
+  const { code, stdout, stderr } = await runShell(tour, { cwd: root, env });
+  assert.equal(code, 0, `${stdout}\n${stderr}`);
+  const printed = rowsIn(stdout.replaceAll('OBTAINED', 'obtained'), /^ {2}\d {2}/, / {2,}/);
+  assert.deepEqual(
+    printed.slice(0, 8).map((row, index) => [...row.slice(0, 4), printed[index + 8]?.[2]]),
+    rowsIn(readFileSync(join(root, page), 'utf8'), /^\| \d \|/, / ?\| ?/),
+    stdout,
+  );
+  assert.match(
+    stdout,
+    /tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
+  );
+  assert.ok(stdout.split('\n').length <= 60, stdout);
+  assert.doesNotMatch(stdout, /Exception|Error/);
+
+  const [left = '', ...more] = (await readdir(folder)).filter((name) => name.startsWith('lockholm-'));
+  assert.deepEqual(more, []);
+  assert.match(left, /^lockholm-custody-/);
+  const pages = await readdir(join(folder, left));
+  assert.equal(pages.length, 1);
+  for (const name of pages) {
+    assert.ok(stdout.includes(join(folder, left, name)));
+    assert.match(await readFile(join(folder, left, name), 'utf8'), /^<!doctype html>/);
+  }
+});
+
+test("the commands for a report on the reader's own server work", async () => {
+  const server = await startServer();
+  const kms = kmsClient(server);
+  try {
+    const { KeyMetadata } = await kms.send(new CreateKeyCommand({}));
+    const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${report}`, {
+      cwd: folder,
+      env: { ...programEnvironment, LOCKHOLM_DATA: server.data, KEY: KeyMetadata?.KeyId ?? '' },
+    });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /8 +Lockholm on your own machine +No /);
+    assert.match(stdout, /The provider +Yes, for ever.*The provider can copy the key.*rule 8/s);
+    assert.match(stdout, /As if the server and the HSMs on /);
+  } finally {
+    kms.destroy();
+    await server.stop();
+  }
+});

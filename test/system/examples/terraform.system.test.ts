@@ -1,0 +1,93 @@
+/** Runs examples/terraform with the files that the server writes for clients, and no settings of the provider. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { after, suite, test } from 'node:test';
+import { promisify } from 'node:util';
+import { findOnPath, requirePrograms } from '../../support/programs.ts';
+import { startServer } from '../../support/server.ts';
+import { clientEnvironment, root } from '../clients/environment.ts';
+
+await requirePrograms('terraform', 'terraform-provider-aws');
+
+const server = await startServer();
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-terraform-'));
+/** The method and status of each call of S3 Control for tags. */
+const tagCalls = new Set<string>();
+
+/** Stands in for the line in /etc/hosts, because not every machine resolves subdomains of `localhost`. */
+const proxy = createServer((incoming, outgoing) => {
+  const { method, headers, url = '' } = incoming;
+  const { hostname, port, origin } = new URL(url);
+  if (hostname !== '000000000000.localhost') return void outgoing.writeHead(403).end();
+  const path = url.slice(origin.length);
+  const forwarded = request({ host: '127.0.0.1', port, method, path, headers, agent: false }, (response) => {
+    if (path.includes('/tags/')) tagCalls.add(`${method} ${response.statusCode}`);
+    response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers));
+  });
+  incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+});
+await once(proxy.listen(0, '127.0.0.1'), 'listening');
+
+after(async () => {
+  proxy.close();
+  await server.stop();
+  rmSync(folder, { recursive: true });
+});
+
+/** Prepares a copy of an example, and returns the function that runs `terraform` on it. */
+async function initialize(example: string) {
+  const cwd = mkdtempSync(join(folder, 'example-'));
+  copyFileSync(join(root, example, 'main.tf'), join(cwd, 'main.tf'));
+  linkProvider(cwd);
+  const env = {
+    ...clientEnvironment(server),
+    HOME: folder,
+    HTTP_PROXY: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    CHECKPOINT_DISABLE: '1',
+    TF_CLI_ARGS: '-no-color -input=false',
+  };
+  const terraform = async (...args: readonly string[]) =>
+    (await promisify(execFile)(findOnPath('terraform') ?? '', args, { cwd, env })).stdout;
+  await terraform('init');
+  return terraform;
+}
+
+/** Links the provider into the folder that `terraform init` searches instead of the registry. */
+function linkProvider(cwd: string): void {
+  const provider = realpathSync(findOnPath('terraform-provider-aws') ?? '');
+  const [, version = ''] = /_v([0-9.]+)/.exec(basename(provider)) ?? [];
+  const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
+  const place = join(cwd, 'terraform.d/plugins/registry.terraform.io/hashicorp/aws', version, platform);
+  mkdirSync(place, { recursive: true });
+  symlinkSync(provider, join(place, basename(provider)));
+}
+
+// The provider spends most of its time in fixed pauses.
+suite('Terraform', { concurrency: true }, () => {
+  test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
+    const terraform = await initialize('examples/terraform');
+    assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
+    assert.match(await terraform('plan'), /No changes/);
+    assert.match(await terraform('apply', '-auto-approve', '-var=tags={team="audit"}'), /0 added, 2 changed/);
+    // The provider falls back to S3's own operations after some errors, which would hide a failure.
+    assert.deepEqual([...tagCalls].sort(), ['DELETE 204', 'GET 200', 'POST 204']);
+    assert.match(await terraform('destroy', '-auto-approve'), /8 destroyed/);
+  });
+
+  test('a volume is created, attached, grown and destroyed', async () => {
+    const terraform = await initialize('examples/terraform/volume');
+    assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
+    assert.match(
+      await terraform('apply', '-auto-approve', '-var=size=20'),
+      /0 added, 1 changed, 0 destroyed/,
+    );
+    assert.match(await terraform('plan', '-var=size=20'), /No changes/);
+    assert.match(await terraform('destroy', '-auto-approve'), /5 destroyed/);
+  });
+});

@@ -1,0 +1,58 @@
+/** Builds the image from this clone with the command of its guide, and keeps it until the program changes. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { projectFiles, root } from '../../../house/source.ts';
+import { debianRoot } from '../../../support/debian.ts';
+import { shellBlocks } from '../../../support/documents.ts';
+import { runInNamespaces } from './namespaces.ts';
+import { shell } from './shell.ts';
+
+/** The name that the guides and examples give the image in the reader's registry. */
+export const PUSHED_IMAGE = 'registry.example.com/lockholm:0.3.0';
+
+const cache = join(root, 'test', '.cache', 'images');
+const INPUTS =
+  /^(?:Containerfile|\.dockerignore|package.*json|(?:bin|console|lib|src|tools)\/|.*build-images)/;
+/** What the stand-ins of the images `node:24-trixie-slim` and `postgres:15` are made of. */
+const DOWNLOAD = `
+npm pack --silent node-linux-${process.arch}@24.23.0 npm@11.19.1
+npm config get registry > registry
+micromamba create --yes --quiet --prefix "$PWD/postgres" --relocate-prefix /usr/local \\
+  --override-channels -c conda-forge postgresql=15`;
+
+/**
+ * Returns the path of an archive for each image: `localhost/lockholm`, `docker.io/library/postgres:15` and
+ * `localhost/pause:1`. Call it before `enterNamespaces`, because a build fetches packages.
+ */
+export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'pause', string>> {
+  const command = shellBlocks('docs/try/containers.md').find((block) => block.startsWith('podman build'));
+  assert.ok(command !== undefined);
+  // The second run of a test file must use the same images, even if a source has been edited since.
+  process.env.TEST_IMAGES ??= join(cache, digestOf(command));
+  const folder = process.env.TEST_IMAGES;
+  if (!existsSync(folder)) await build(command, folder);
+  const archive = (name: string) => join(folder, `${name}.tar`);
+  return { lockholm: archive('lockholm'), postgres: archive('postgres'), pause: archive('pause') };
+}
+
+function digestOf(command: string): string {
+  const hash = createHash('sha256').update(command);
+  for (const path of projectFiles().filter((each) => INPUTS.test(each)))
+    hash.update(path).update(readFileSync(join(root, path)));
+  return hash.digest('hex').slice(0, 16);
+}
+
+async function build(command: string, folder: string): Promise<void> {
+  using downloads = mkdtempDisposableSync(join(tmpdir(), 'lockholm-downloads-'));
+  const [debian] = await Promise.all([debianRoot(), shell(DOWNLOAD, downloads.path)]);
+  const out = `${folder}.part`;
+  rmSync(cache, { recursive: true, force: true });
+  mkdirSync(out, { recursive: true });
+  const script = join(import.meta.dirname, 'build-images.sh');
+  const args = [debian, downloads.path, out, `cd '${root}'; ${command}`];
+  assert.equal(await runInNamespaces(['bash', script, ...args], { isOnline: true }), 0, 'The build failed.');
+  renameSync(out, folder);
+}

@@ -1,0 +1,138 @@
+/**
+ * The table of docs/operate/lost-machines.md. For each row a tenant writes and creates a key, a machine is destroyed at
+ * once, and the commands of that row's section bring it back. The tenant then reads everything that it has written so far.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
+import { Nodes, SingleServer, type Site, startHost } from './lost-machines.ts';
+
+await requireMachines();
+const network = await createNetwork();
+after(() => network[Symbol.asyncDispose]());
+const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/lost-machines.md'), 'utf8');
+const [single, nodes] = [new SingleServer(network), new Nodes(network)];
+
+/** Runs the section's next block of commands on each of the machines, and returns what it printed on the last. */
+type Follow = (...machines: readonly Machine[]) => Promise<string>;
+
+/** `replace` destroys the machine, and does only what its section says. */
+const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promise<unknown> }[] = [
+  {
+    lost: 'the server',
+    site: single,
+    async replace(follow) {
+      const server = await single.replaceServer();
+      const promoted = await runPrinted(server, await follow(server));
+      const [command = ''] = /lockholm key-store restore .*/.exec(promoted) ?? assert.fail(promoted);
+      await single.asTenantOnServer(command.replace('FOLDER', 'lockholm-secrets'));
+    },
+  },
+  {
+    lost: 'the backup disk',
+    site: single,
+    async replace(follow) {
+      await single.server.failDisk('/mnt/backups');
+      await single.server.unmount('/mnt/backups');
+      await single.server.mount(network.createDisk(), '/mnt/backups');
+      assert.match(await follow(single.server), /The drill passed/);
+    },
+  },
+  {
+    lost: "a tenant's HSM machine",
+    site: single,
+    replace: async (follow) => follow(await single.replaceTenantMachine()),
+  },
+  {
+    lost: 'a node',
+    site: nodes,
+    async replace(follow) {
+      const node = await nodes.replaceFirstNode();
+      await runPrinted(node, await follow(node));
+    },
+  },
+  {
+    lost: 'the volume host',
+    site: nodes,
+    async replace(follow) {
+      const host = await nodes.replaceHost('volumes');
+      await follow(nodes.first);
+      await follow(host);
+      await nodes.copyKey('volumes');
+    },
+  },
+  {
+    lost: "the operator's HSM host",
+    site: nodes,
+    async replace(follow) {
+      const host = await nodes.replaceHost('hsms');
+      await nodes.first.waitFor('lockholm status | grep "cannot be reached"');
+      await follow(nodes.first);
+      await follow(host);
+      await nodes.copyKey('hsms');
+      await follow(nodes.tenant);
+    },
+  },
+  {
+    lost: 'the database',
+    site: nodes,
+    async replace(follow) {
+      await nodes.replaceDatabase();
+      await follow(nodes.first, nodes.second);
+      await runPrinted(nodes.first, await follow(nodes.first));
+      await follow(nodes.second);
+      await nodes.restartHosts();
+      await follow(nodes.tenant);
+    },
+  },
+];
+
+/** Runs the commands that `init --restore` has printed. Ana requests, and Ben approves. */
+function runPrinted(machine: Machine, output: string): Promise<string> {
+  const [, commands = ''] = /^Next:\n((?: {2}.*\n)+)/m.exec(output) ?? assert.fail(output);
+  assert.ok(
+    commands
+      .trim()
+      .split('\n')
+      .filter((line) => !line.includes('custodians approve')).length <= 2,
+    commands,
+  );
+  return machine.run(commands.replace('SSH-KEY', 'ana --yes').replace('SSH-KEY', 'ben --yes'));
+}
+
+function blocksOf(lost: string): string[] {
+  const section = page
+    .split('\n## ')
+    .find((text) => text.toLowerCase().startsWith(`${lost.toLowerCase()}\n`));
+  return [...(section ?? '').matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block);
+}
+
+test('the page has a row for each machine that is lost here, and no other', () => {
+  const listed = [...page.matchAll(/^\| \[(.*?)\]/gm)].map(([, lost]) => lost);
+  assert.deepEqual(
+    listed,
+    rows.map(({ lost }) => lost),
+  );
+});
+
+describe('any one machine can be lost', { concurrency: true }, () => {
+  for (const [name, site] of Object.entries({ 'one server': single, 'several nodes': nodes }))
+    describe(name, { concurrency: false }, () => {
+      before(() => site.setUp());
+      for (const { lost, replace } of rows.filter((row) => row.site === site))
+        test(lost, async () => {
+          if (lost === "a tenant's HSM machine") await single.addTenantMachine();
+          const blocks = blocksOf(lost);
+          await site.write();
+          await replace(async (...machines) => {
+            const block = blocks.shift() ?? assert.fail('The section has no more commands.');
+            const run = /^lockholm \w+ host /m.test(block) ? startHost : (on: Machine) => on.run(block);
+            return (await Promise.all(machines.map((machine) => run(machine, block)))).at(-1) ?? '';
+          });
+          assert.deepEqual(blocks, []);
+          await site.readAll();
+        });
+    });
+});

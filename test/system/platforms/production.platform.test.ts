@@ -1,0 +1,117 @@
+/**
+ * Runs docs/operate/production.md from the package, on a machine with systemd and separate disks. The tenant has a second
+ * machine. The tests run in their order.
+ */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { shellBlocks } from '../../support/documents.ts';
+import { createNetwork, requireMachines } from '../../support/machines.ts';
+import { startHost } from './lost-machines.ts';
+
+await requireMachines();
+const network = await createNetwork();
+after(() => network[Symbol.asyncDispose]());
+const [server, tenant] = await Promise.all([network.startMachine('keys'), network.startMachine('shop')]);
+await Promise.all([server.install(), tenant.install()]);
+await server.mount(network.createDisk(), '/mnt/backups');
+await server.mount(network.createDisk(64), '/mnt/seal');
+await server.mount(network.createDisk(64), '/media/safe');
+// The machines share the clock of the host, which may not be synchronised, and a test must not set it.
+await server.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', {
+  input: '#!/bin/sh\necho yes\n',
+});
+
+const [setUp = '', sign = '', finish = '', accept = '', newKey = '', create = '', joinServer = ''] =
+  shellBlocks('docs/operate/production.md').map((block) =>
+    block
+      .replace('lockholm init', '$& --legal-orders yes --hsm-allow-list 10.0.0.0/8')
+      .replaceAll(' --key ', ' --yes --key '),
+  );
+const init = setUp.slice(0, setUp.indexOf('\nsystemctl'));
+
+async function failure(code: number, script: string) {
+  const run = await server.attempt(script);
+  assert.equal(run.code, code, run.stdout + run.stderr);
+  return run;
+}
+
+async function problems(): Promise<readonly string[]> {
+  const { Findings } = JSON.parse((await failure(1, 'lockholm doctor --json')).stdout);
+  return Findings.flatMap(({ Check, Level }: Record<string, string>) => (Level === 'problem' ? Check : []));
+}
+
+test('five commands and three signatures give a server on which doctor is clean', async () => {
+  assert.equal((setUp + finish).match(/^\w/gm)?.length, 5);
+  await server.run(`for name in ana ben cho; do ssh-keygen -q -t ed25519 -N '' -f $name; done`);
+  const output = await server.run(setUp);
+  assert.match(output, /copy of the seal +\S+safe\/lockholm\/seal +a security officer/);
+  assert.doesNotMatch(output, /NOT FIT/);
+  assert.deepEqual(await problems(), ['drill', 'custodians']);
+  await server.run(sign);
+  assert.match(await server.run(finish), /The drill passed.*\nNo problems\./s);
+});
+
+test('the root access key works at the public address, and the facts were in force from the start', async () => {
+  const { stdout } = await failure(
+    3,
+    `AWS_SHARED_CREDENTIALS_FILE=/media/safe/lockholm/credentials lockholm key create first > created
+    lockholm custody ask 'US government' first`,
+  );
+  assert.match(stdout, /^Yes, for ever\. The US government can order Acme Hosting/);
+});
+
+test('a repetition changes nothing, and other answers are refused', async () => {
+  assert.match(await server.run(init), /nothing was changed/);
+  const { stderr } = await failure(2, `${init} --law FR --legal-orders no`);
+  assert.match(stderr, /other answers for: facts, custodians/);
+});
+
+test('a finding can be accepted, and stays until the running server has the mended setting', async () => {
+  assert.match(await server.run(accept), /"Clean": true.*"Level": "accepted"/s);
+  await server.run('lockholm admin set anonymous-requests=0');
+  assert.deepEqual(await problems(), ['anonymous']);
+});
+
+test('in fifteen more, a tenant has a key in its own HSMs, an order is carried out, and the log is verified', async () => {
+  let commands = 0;
+  const counted = (script: string): string => {
+    commands += script.match(/\blockholm /g)?.length ?? 0;
+    return script;
+  };
+  const [host = '', useHsms = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
+  const [terms = '', order = '', unpack = ''] = shellBlocks('docs/operate/legal-orders.md');
+  const [open, approve, review] = order.replaceAll(' --key ', ' --yes --key ').split('\n');
+
+  const recipient = await tenant.run(counted(`${newKey}\nprintf %s "$recipient"`));
+  await server.run(counted(`recipient=${recipient}\n${create}`));
+  // The tenant gets nothing from the operator but this file.
+  await server.copyTo(tenant, 'shop.join');
+  await tenant.run(counted(joinServer));
+  await startHost(tenant, counted(host));
+  await tenant.run(
+    counted(`${useHsms}
+    export AWS_PROFILE=shop
+    echo 'attack at dawn' > letter
+    aws s3 mb s3://mail
+    aws s3 cp letter s3://mail/2026/open
+    aws s3 cp letter s3://mail/2026/closed --sse aws:kms --sse-kms-key-id alias/papers`),
+  );
+  const archive = await server.run(
+    counted(`echo warrant > warrant.pdf
+    ${terms.replace('000000000000', 'shop')}
+    action=$(${open} --json | sed -n 's/.*"ActionId": "\\([^"]*\\)".*/\\1/p')
+    ${approve} >&2
+    ${review} >&2
+    ${unpack}
+    age --decrypt -i court.key order-*.tar.age | tar -xO`),
+  );
+  assert.equal(archive.match(/attack at dawn/g)?.length, 1);
+  assert.match(archive, /refused/);
+  await tenant.run(counted('lockholm audit verify --profile shop'));
+  assert.ok(commands <= 15, `${commands} commands`);
+});
+
+test('doctor works while the server is down, and with the recovery disk in the safe', async () => {
+  await server.run('systemctl stop lockholm; mv /media/safe/lockholm/* /var/lib/lockholm/data/');
+  assert.deepEqual(await problems(), ['server', 'seal', 'credentials']);
+});
