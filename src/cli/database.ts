@@ -1,9 +1,4 @@
-/** How commands and nodes reach a database in PostgreSQL. */
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { messageOf } from '../base/errors.ts';
-import { StoreError } from '../server/platform/database/contract.ts';
-import { type PostgresAddress, parsePostgresUrl } from '../server/platform/database/postgres/address.ts';
 import type { Flags } from './program.ts';
 
 /** Merges flags, environment and settings file. */
@@ -13,21 +8,3 @@ export const addStoreOptions = (command: Command): Command =>
   command
     .option('--store <url>', 'the database, postgres://USER@HOST/DATABASE (LOCKHOLM_STORE)')
     .option('--store-password-file <file>', 'a file with its password (LOCKHOLM_STORE_PASSWORD_FILE)');
-
-/** Rejects with StoreError. `open` SHOULD import the driver lazily, so that a server on SQLite does not load it. */
-export async function connectToStore<T>(
-  url: string,
-  passwordFile: string | null,
-  open: (address: PostgresAddress) => Promise<T>,
-): Promise<T> {
-  const address = parsePostgresUrl(url);
-  const password =
-    passwordFile === null ? address.password : () => readFileSync(passwordFile, 'utf8').replace(/\r?\n$/, '');
-  try {
-    password();
-    return await open({ ...address, password });
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
-    throw new StoreError('unavailable', `a file for the database cannot be read: ${messageOf(error)}`);
-  }
-}

@@ -1,27 +1,15 @@
 import { type Command, Option } from 'commander';
 import { OWN_HARDWARE } from '../custody/laws.ts';
 import type { BackupTarget } from '../keys/hsm-host/backup-target.ts';
+import type { HostFolder, ServedHsms } from '../server/supervisor/served-hsms.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
-import {
-  type BackupOptions,
-  backupTargetText,
-  chooseBackupTarget,
-  type HostFolder,
-} from './hsm/machine/backup-target.ts';
+import { type AddOptions, planMachine } from './hsm/machine/add.ts';
+import { type BackupOptions, backupTargetText, chooseBackupTarget } from './hsm/machine/backup-target.ts';
 import type { MachineRestoreOptions } from './hsm/machine/restore.ts';
 import { print } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
-
-export interface ServedHsms extends RunningHost {
-  readonly version: string;
-  /** Absolute paths. */
-  readonly data: string;
-  readonly keyFile: string;
-  readonly sealBesideData: boolean;
-}
 
 /** The caller supplies `start`, which starts the HSM host. Its errors are shown to the user. */
 export interface HsmHostParts {

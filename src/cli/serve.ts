@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { cloneExports } from '../base/processes/clone-exports.ts';
+import type { RunningServer, ServerSummary } from '../server/supervisor/running-server.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
@@ -14,31 +15,6 @@ export interface ServeFlag {
   readonly takes: string;
   readonly description: string;
   readonly defaultText: string;
-}
-
-export interface RunningServer {
-  /** Resolves when clients can connect, for the first time. */
-  readonly ready: Promise<ServerSummary>;
-  /** Resolves when all processes have stopped. */
-  readonly stopped: Promise<Stopped>;
-}
-export interface Stopped {
-  readonly exitCode: number;
-  /** Why the server could not start or continue, and what to do. */
-  readonly refusal: string | undefined;
-}
-export interface ServerSummary {
-  readonly version: string;
-  readonly endpoint: string;
-  readonly consoleUrl?: string | undefined;
-  /** Absolute paths. */
-  readonly data: string;
-  readonly seal: string;
-  readonly sealBesideData: boolean;
-  /** Any access key is accepted. */
-  readonly dev: boolean;
-  /** Certificate authority that clients have to trust. */
-  readonly caBundle?: string;
 }
 
 /** The caller supplies `start`, which starts the server. Its errors are shown to the user. */

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import { addStoreOptions, connectToStore, type StoreSettings } from './database.ts';
+import { connectToStore } from '../server/platform/database/postgres/connect.ts';
+import { addStoreOptions, type StoreSettings } from './database.ts';
 import { Failure } from './failure.ts';
 import { print } from './output.ts';
 import { givenFlags } from './program.ts';

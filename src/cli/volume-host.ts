@@ -1,19 +1,9 @@
 import type { Command } from 'commander';
+import type { ServedVolumes } from '../server/supervisor/serve-volumes.ts';
 import { Failure } from './failure.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
-
-export interface ServedVolumes {
-  readonly version: string;
-  /** Where it listens for nodes. */
-  readonly address: string;
-  /** Absolute paths. */
-  readonly data: string;
-  readonly keyFile: string;
-  /** Resolves when all processes have stopped, with the reason if that was an error. */
-  readonly stopped: Promise<string | undefined>;
-}
 
 /** The caller supplies `start`, which starts the volume host. Its errors are shown to the user. */
 export interface VolumeHostParts {

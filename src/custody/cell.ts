@@ -1,6 +1,5 @@
-import type { CellReport, VerdictReport } from '../server/custody/report/report.ts';
 import type { Actor } from './actors.ts';
-import { cellText, fullText, isUnknown, type Verdict } from './answers.ts';
+import { cellText, fullText, isUnknown, type NoticedBy, type Verdict, type Way } from './answers.ts';
 import type { Cell } from './table.ts';
 
 /** Converts a table cell to its form in the report, from which the HTML and terminal output are rendered. */
@@ -28,4 +27,25 @@ function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
   const unaware = ways.filter(({ needs }) => needs.every(({ letter }) => letter !== 'T'));
   const seenBy = detectionOrder.find((sight) => unaware.some((way) => way.seenBy === sight));
   return seenBy === undefined ? {} : { seenBy };
+}
+
+export interface VerdictReport {
+  /** The short form of the verdict: see `cellText`. */
+  readonly text: string;
+  readonly answer: Verdict['answer'];
+  readonly ways: readonly Way[];
+  /** Each way in words. */
+  readonly inFull: readonly string[];
+  /** Set if an unknown party may have the material. Checks then treat the verdict as `alone`. */
+  readonly notKnown?: true;
+  /**
+   * The actors who would notice the least noticeable way. Absent if none is on record, or if the tenant takes part in
+   * each.
+   */
+  readonly seenBy?: NoticedBy;
+}
+
+export interface CellReport extends VerdictReport {
+  /** The verdict after the next start, if replacing the software would change it. */
+  readonly fromNextStart?: VerdictReport;
 }

@@ -1,95 +1,116 @@
-/** The order of imports, which CONTRIBUTING.md explains in "Layout". */
+/** Which code may import which. ARCHITECTURE.md explains the folders. All paths are relative to src/. */
 
 import { posix } from 'node:path';
 import { services } from '../../src/server/services/index.ts';
 
-/** A folder of src/ imports only itself and those before it. */
-export const order = [
-  'core',
-  'wire',
-  'pkcs11',
-  'engine',
-  'hsm',
-  'hsm-bridge',
-  'platform/files',
-  'platform/database',
-  'platform/jobs',
-  'platform/processes',
-  'platform/audit',
-  'convert',
-  'platform/auth',
-  'platform/api',
-  'platform/bucket',
-  'hsm-host',
-  'volume-host',
-  'platform/service',
-  ...services.map(({ name }) => `services/${name}`),
-  'services',
-  'custody',
-  'settings',
-  'log',
-  'seal',
-  'backup',
-  'orders',
-  'operator',
-  'cli',
-  'server',
+/** The seven folders of src/, each with the others that it may import. */
+export const folders: Readonly<Record<string, readonly string[]>> = {
+  base: [],
+  keys: ['base'],
+  policy: ['base'],
+  verify: ['base'],
+  custody: ['base', 'policy'],
+  server: ['base', 'keys', 'policy', 'verify', 'custody'],
+  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server'],
+};
+
+/**
+ * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs to the
+ * first layer that matches.
+ */
+const layers: Readonly<Record<string, readonly string[]>> = {
+  'keys/': ['algorithms/', 'pkcs11/', 'engine/', 'hsm/', 'seal/', 'hsm-host/', 'volume-host/'],
+  'server/': [
+    'platform/database/',
+    'platform/jobs/',
+    'platform/audit/',
+    'convert/',
+    'platform/auth/',
+    'platform/api/',
+    'platform/bucket/',
+    'platform/service/',
+    ...services.map(({ name }) => `services/${name}/`),
+    'services/',
+    'custody/',
+    'settings/',
+    'log/',
+    'seal/',
+    'backup/',
+    'orders/',
+    'operator/',
+    'startup/',
+    'console/',
+    'front/',
+    'supervisor/',
+    'drill/',
+  ],
+  // The last layer is the rest: requests/, and the files that assemble the service.
+  'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
+};
+
+/** Code that handles key material, and the only code that may import it. `open` is its interface for all others. */
+const closed = [
+  { folder: 'keys/algorithms/', users: ['keys/engine/', 'keys/hsm/'], open: [] },
+  { folder: 'keys/engine/', users: ['keys/seal/file/'], open: ['keys/engine/protocol/'] },
+  { folder: 'keys/hsm/', users: [], open: ['keys/hsm/client/', 'keys/hsm/protocol/'] },
+  {
+    folder: 'keys/seal/file/',
+    users: ['keys/seal/', 'keys/hsm-host/', 'keys/engine/main.ts', 'server/supervisor/'],
+    open: [],
+  },
 ] as const;
 
-/**
- * The layers of server/services/s3/, as path prefixes. Each imports only itself and those before it. The last layer is the
- * rest: requests/, and the files that assemble the service.
- */
-const s3Layers = ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''] as const;
+/** An engine reads the root keys in the form in which the seal's code writes them. */
+const isEngineReadingRootKeys = (from: string, to: string): boolean =>
+  from === 'keys/engine/main.ts' && to === 'keys/seal/file/root-keys.ts';
 
-interface Exception {
-  readonly from: string;
-  readonly to: string;
-  readonly reason: string;
+const isInAny = (path: string, prefixes: readonly string[]): boolean =>
+  prefixes.some((prefix) => path.startsWith(prefix));
+
+function breachOfFolders(from: string, to: string): string | undefined {
+  const [own = ''] = from.split('/');
+  const [other = ''] = to.split('/');
+  if (own === other || folders[own]?.includes(other)) return undefined;
+  return `${own}/ may not import ${other}/`;
 }
 
-/** Beside `order`. `from` and `to` are path prefixes in src/. */
-const allowed: readonly Exception[] = [
-  { from: 'keys/seal/', to: 'keys/seal/file/', reason: 'the supervisor opens and changes the seal' },
-  { from: 'server/', to: 'keys/seal/file/', reason: 'the supervisor opens the seal for the engines' },
-  { from: 'hsm-host/', to: 'keys/seal/file/', reason: 'the seal keeps the host secret of HSMs' },
-  { from: 'main.ts', to: '', reason: 'the entry composes the command line and the server' },
-];
-
-const within = (path: string, prefix: string): boolean => path.startsWith(prefix);
-
-/** The folder of src/ that a path (from src/) is in, by its place in `order`. */
-const rank = (path: string): number => order.findIndex((folder) => within(path, `${folder}/`));
-
-const s3Rank = (path: string): number =>
-  s3Layers.findIndex((layer) => within(path, `server/services/s3/${layer}`));
-
-/**
- * Commands import the shapes of operator operations directly, because an index loads its whole service.
- */
-const mayBypassIndex = (from: string, to: string): boolean =>
-  within(from, 'cli/') && to.includes('/operator/');
-
-/** Why the file may not import the specifier, or undefined when it may. Paths are relative to src/. */
-export const forbiddenImport = (from: string, specifier: string): string | undefined => {
-  if (!specifier.startsWith('.')) return undefined;
-  const to = posix.join(posix.dirname(from), specifier);
-  if (within(to, '..')) return `${from} imports ${specifier}, which is outside src/`;
-  if (allowed.some((exception) => within(from, exception.from) && within(to, exception.to))) return undefined;
-  const [fromRank, toRank] = [rank(from), rank(to)];
-  if (fromRank === -1) return `${from} is in no folder of the layout`;
-  if (toRank === -1) return `${from} imports ${to}, which is in no folder of the layout`;
-  if (toRank > fromRank) return `${from} imports ${to}: ${order[toRank]}/ comes after ${order[fromRank]}/`;
-  if (fromRank === toRank && s3Rank(to) > s3Rank(from)) return `${from} imports ${to}, a higher layer of S3`;
-  if (fromRank !== toRank && /^services\/\w+\/(?!index\.ts)/.test(to) && !mayBypassIndex(from, to))
-    return `${from} imports ${to}: a service is imported only through its index.ts`;
-  if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'keys/engine/protocol/')) {
-    return `${from} imports ${to}: only keys/engine/protocol/ may be imported from outside engine/`;
-  }
-  if (within(to, 'keys/algorithms/') && !/^(?:core\/algorithms|engine|hsm)\//.test(from))
-    return `${from} imports ${to}: only engine/ and hsm/ use key material`;
-  if (within(to, 'hsm/') && fromRank !== toRank && !/^hsm\/(?:client|protocol)\//.test(to)) {
-    return `${from} imports ${to}: only keys/hsm/client/ and keys/hsm/protocol/ may be imported from outside hsm/`;
+function breachOfLayers(from: string, to: string): string | undefined {
+  for (const [folder, names] of Object.entries(layers)) {
+    if (!from.startsWith(folder)) continue;
+    const layerOf = (path: string) => names.findIndex((name) => path.startsWith(`${folder}${name}`));
+    if (layerOf(from) === -1) return `the file is in no layer of ${folder}`;
+    if (layerOf(to) > layerOf(from)) return `${names[layerOf(to)]} comes after ${names[layerOf(from)]}`;
   }
   return undefined;
-};
+}
+
+function breachOfClosedCode(from: string, to: string): string | undefined {
+  const breached = closed.find(
+    ({ folder, users, open }) =>
+      to.startsWith(folder) && !isInAny(to, open) && !isInAny(from, [folder, ...users]),
+  );
+  return breached && `${breached.folder} handles key material, and is closed to this file`;
+}
+
+function breachOfService(from: string, to: string): string | undefined {
+  const [service] = /^server\/services\/\w+\//.exec(to) ?? [];
+  if (service === undefined || from.startsWith(service) || to === `${service}index.ts`) return undefined;
+  // Commands import the shapes of operator operations directly, because an index loads its whole service.
+  if (from.startsWith('cli/') && to.startsWith(`${service}operator/`)) return undefined;
+  return 'a service is imported only through its index.ts';
+}
+
+/** Returns why the file may not import the specifier, or undefined if it may. */
+export function forbiddenImport(from: string, specifier: string): string | undefined {
+  if (!specifier.startsWith('.')) return undefined;
+  const to = posix.join(posix.dirname(from), specifier);
+  if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
+  // The entry point composes the command line and the server.
+  if (from === 'main.ts' || isEngineReadingRootKeys(from, to)) return undefined;
+  const breach =
+    breachOfFolders(from, to) ??
+    breachOfLayers(from, to) ??
+    breachOfClosedCode(from, to) ??
+    breachOfService(from, to);
+  return breach && `${from} imports ${to}: ${breach}`;
+}

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { isBuiltin } from 'node:module';
-import { dirname, join } from 'node:path/posix';
+import { dirname, join, relative } from 'node:path/posix';
 import { test } from 'node:test';
-import { forbiddenImport } from './import-direction.ts';
-import { codeOnly, importsOf, read, sourceFiles } from './source.ts';
+import { folders, forbiddenImport } from './import-direction.ts';
+import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
 
 const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
 const shipped = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
@@ -63,11 +63,11 @@ test('there are no import cycles, even through types and dynamic imports', () =>
 
 test('commands start without loading a service, except to check an init file', () => {
   const loaded = new Set(
-    sourceFiles().filter((path) => /^src\/(?:cli\/(?!init)|main|server\/serve)/.test(path)),
+    sourceFiles().filter((path) => /^src\/(?:cli\/(?!init)|main|server\/supervisor\/serve)/.test(path)),
   );
   for (const path of loaded)
     for (const next of loadedBy(path)) {
-      assert.doesNotMatch(next, /^src\/services\/.*index\.ts$/, `${path} loads ${next}`);
+      assert.doesNotMatch(next, /^src\/server\/services\/.*index\.ts$/, `${path} loads ${next}`);
       loaded.add(next);
     }
 });
@@ -79,39 +79,57 @@ test('commands make unchecked calls only to draft a request and to run one', () 
   );
 });
 
-test('the import order rule detects violations', () => {
+test('src/ has the seven folders, each with a README, and one entry point', () => {
+  const names = projectFiles()
+    .filter((path) => path.startsWith('src/'))
+    .map((path) => path.split('/')[1]);
+  assert.deepEqual(new Set(names), new Set([...Object.keys(folders), 'main.ts']));
+  for (const folder of Object.keys(folders)) assert.match(read(`src/${folder}/README.md`), /^# /);
+});
+
+const importOf = (from: string, to: string): string | undefined =>
+  forbiddenImport(from, `./${relative(dirname(from), to)}`);
+
+test('an import against the layout is refused', () => {
   const refused = [
-    ['base/ids.ts', '../store/contract.ts'],
-    ['server/services/kms/keys.ts', '../../engine/tokens.ts'],
-    ['server/services/kms/keys.ts', '../../engine/seal/file.ts'],
-    ['hsm/keys.ts', '../engine/tokens.ts'],
-    ['server/services/kms/keys.ts', '../../core/algorithms/key-wrap.ts'],
-    ['server/services/kms/keys.ts', '../../hsm/users.ts'],
-    ['services/x.ts', '../hsm/users.ts'],
-    ['server/x.ts', '../hsm/main.ts'],
-    ['platform/database/x.ts', '../../services/kms/keys.ts'],
-    ['cli/serve.ts', '../server/supervisor.ts'],
-    ['server/services/kms/keys.ts', '../../../test/house/source.ts'],
-    ['services/s3/envelope/x.ts', '../content/x.ts'],
-    ['services/s3/content/x.ts', '../model/x.ts'],
-    ['services/s3/model/x.ts', '../operation.ts'],
-    ['services/s3/operations/x.ts', '../requests/x.ts'],
-    ['custody/x.ts', '../services/kms/keys.ts'],
-    ['unknown/x.ts', '../core/ids.ts'],
+    ['base/ids.ts', 'keys/engine/protocol/messages.ts'],
+    ['keys/seal/create.ts', 'server/settings/settings.ts'],
+    ['policy/decide.ts', 'keys/engine/protocol/messages.ts'],
+    ['verify/x.ts', 'server/platform/audit/contract.ts'],
+    ['verify/x.ts', 'cli/failure.ts'],
+    ['custody/x.ts', 'server/custody/collect/keys.ts'],
+    ['server/supervisor/x.ts', 'cli/serve.ts'],
+    ['server/services/kms/keys.ts', 'keys/engine/tokens.ts'],
+    ['server/services/kms/keys.ts', 'keys/seal/file/file.ts'],
+    ['server/services/kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
+    ['server/services/kms/keys.ts', 'keys/hsm/users/users.ts'],
+    ['server/services/kms/keys.ts', '../test/house/source.ts'],
+    ['keys/hsm/keys.ts', 'keys/engine/tokens.ts'],
+    ['keys/engine/x.ts', 'keys/hsm/protocol/messages.ts'],
+    ['server/platform/database/x.ts', 'server/services/kms/index.ts'],
+    ['server/services/s3/envelope/x.ts', 'server/services/s3/content/x.ts'],
+    ['server/services/s3/content/x.ts', 'server/services/s3/model/x.ts'],
+    ['server/services/s3/model/x.ts', 'server/services/s3/operation.ts'],
+    ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
+    ['server/custody/x.ts', 'server/services/kms/keys.ts'],
+    ['unknown/x.ts', 'base/ids.ts'],
+    ['server/unknown/x.ts', 'base/ids.ts'],
   ] as const;
-  for (const [from, specifier] of refused)
-    assert.ok(forbiddenImport(from, specifier), `${from} ${specifier}`);
-  const granted = [
-    ['server/services/kms/keys.ts', '../../engine/protocol/messages.ts'],
-    ['server/services/kms/keys.ts', './rules/key-states.ts'],
-    ['engine/dispatch.ts', './tokens.ts'],
-    ['hsm/keys.ts', '../engine/protocol/codec.ts'],
-    ['server/services/kms/backend.ts', '../../hsm/client/session.ts'],
-    ['server/supervisor/supervisor.ts', '../engine/seal/file.ts'],
-    ['main.ts', './server/serve.ts'],
+  for (const [from, to] of refused) assert.ok(importOf(from, to), `${from} ${to}`);
+});
+
+test('an import along the layout is allowed', () => {
+  const allowed = [
+    ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
+    ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
+    ['server/services/kms/backend.ts', 'keys/hsm/client/connection.ts'],
+    ['server/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
+    ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
+    ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],
+    ['custody/aws/x.ts', 'policy/decide.ts'],
+    ['main.ts', 'server/supervisor/serve.ts'],
   ] as const;
-  for (const [from, specifier] of granted)
-    assert.equal(forbiddenImport(from, specifier), undefined, `${from} ${specifier}`);
+  for (const [from, to] of allowed) assert.equal(importOf(from, to), undefined, `${from} ${to}`);
 });
 
 test('imports are found in every form', () => {

@@ -11,12 +11,12 @@ import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encr
 import { systemClock } from '../../src/base/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
+import type { Term } from '../../src/base/scheduling/term.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { readArchive, waitForArchive } from '../../src/cli/orders/archive.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
-import type { Term } from '../../src/server/platform/database/leader.ts';
 import { LiveSettings } from '../../src/server/settings/live.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';

@@ -2,8 +2,8 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
-import type { FindShares } from '../../keys/seal/backup-key.ts';
 import type { DrillCounts } from '../../server/backup/drill-record.ts';
+import type { DrillOptions, DrillResult } from '../../server/drill/contract.ts';
 import { Failure } from '../failure.ts';
 import { print, printFacts, printJson, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -16,25 +16,6 @@ import {
   givenShares,
   settingFlags,
 } from './bucket.ts';
-
-export interface DrillOptions {
-  /** The absolute path of the folder in which the copy is made. Default: the data folder. */
-  readonly scratch: string | undefined;
-  readonly findShares: FindShares;
-  readonly signal: AbortSignal;
-  readonly progress: (step: 'restored' | 'decrypted', bytes: number) => void;
-}
-
-export interface DrillResult extends DrillCounts {
-  readonly passed: boolean;
-  readonly repository: string;
-  /** The time of the restored point, in milliseconds since the epoch. */
-  readonly restoredTo: number;
-  /** The number of losses that the restore found in what was backed up. */
-  readonly losses: number;
-  /** What the server should have backed up and has not, by kind. */
-  readonly notBackedUp: Readonly<Record<string, number>>;
-}
 
 export type RunDrill = (flags: Flags, options: DrillOptions) => Promise<DrillResult>;
 

@@ -1,9 +1,9 @@
 /** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import type { Term } from '../../base/scheduling/term.ts';
 import type { FieldType } from '../../base/wire/codec.ts';
 import { routesOf } from '../../base/wire/link.ts';
-import type { Term } from '../../server/platform/database/leader.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';

@@ -1,6 +1,6 @@
 /** All hosts of a server's HSMs, as one node sees them (docs/internals/decisions/hsm-hosts.md). */
 
-import type { Term } from '../../server/platform/database/leader.ts';
+import type { Term } from '../../base/scheduling/term.ts';
 import { CLOUDHSM_PORT } from '../hsm/client/address.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';

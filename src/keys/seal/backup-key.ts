@@ -1,8 +1,8 @@
 /** Opens the seal for a command that reads a backup, where no server is running. */
 import { dirname } from 'node:path';
 import { assertDefined } from '../../base/ids.ts';
-import type { Settings } from '../../server/settings/settings.ts';
 import { SealError } from './file/error.ts';
+import type { SealFileSettings } from './program.ts';
 import { ServerSeal } from './server-seal.ts';
 import { type BackupKey, type SealState, slotInWords } from './state.ts';
 
@@ -13,7 +13,7 @@ export type FindShares = (state: SealState) => Promise<readonly string[]>;
  * A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default is beside the seal.
  */
 export async function tryToOpen(
-  settings: Settings,
+  settings: SealFileSettings,
   findShares: FindShares,
   data = dirname(settings.seal),
 ): Promise<ServerSeal> {
@@ -26,7 +26,7 @@ export async function tryToOpen(
 
 /** Rejects with SealError if no slot opens the seal. Its message begins with `need`. */
 export async function requireOpenSeal(
-  settings: Settings,
+  settings: SealFileSettings,
   findShares: FindShares,
   need: string,
   data?: string,
@@ -45,5 +45,5 @@ export const backupKeyFrom = async (seal: ServerSeal): Promise<BackupKey> =>
   assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
 
 /** Rejects with SealError if no slot opens the seal. */
-export const openBackupKey = async (settings: Settings, findShares: FindShares): Promise<BackupKey> =>
+export const openBackupKey = async (settings: SealFileSettings, findShares: FindShares): Promise<BackupKey> =>
   backupKeyFrom(await requireOpenSeal(settings, findShares, 'A backup in a bucket is encrypted'));

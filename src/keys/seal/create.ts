@@ -1,12 +1,12 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Settings } from '../../server/settings/settings.ts';
 import { firstSeal } from './changes.ts';
 import { encodeDocument } from './file/document.ts';
 import { checkSealFolder, createSealFile } from './file/file.ts';
+import type { SealFileSettings } from './program.ts';
 
 /** Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in clear. */
-export async function createSeal(settings: Settings): Promise<void> {
+export async function createSeal(settings: SealFileSettings): Promise<void> {
   const { seal: path, sealCommand, sealPkcs11 } = settings;
   requireSealFolder(path);
   if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);

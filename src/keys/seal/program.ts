@@ -5,11 +5,22 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { programFile } from '../../base/program-file.ts';
 import { printable } from '../../base/text/printable.ts';
-import type { Settings } from '../../server/settings/settings.ts';
 import type { ProgramSlot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 
-export type SealSettings = Pick<Settings, 'data' | 'sealCommand' | 'sealPkcs11'>;
+/** The settings of a server that say how its seal is opened. */
+export interface SealSettings {
+  /** The absolute path of the data folder. */
+  readonly data: string;
+  readonly sealCommand: string | null;
+  /** A PKCS#11 URI. */
+  readonly sealPkcs11: string | null;
+}
+
+export interface SealFileSettings extends SealSettings {
+  /** The absolute path of the seal's file. */
+  readonly seal: string;
+}
 
 const TIMEOUT_MS = 30_000;
 export const SLOT_KEY_SIZE = 32;

@@ -1,10 +1,10 @@
 /** Tells a restore whether the server will start with the seal that the operator has named. */
 
 import { existsSync } from 'node:fs';
-import type { Settings } from '../../server/settings/settings.ts';
 import { type FindShares, tryToOpen } from './backup-key.ts';
 import { SealError } from './file/error.ts';
 import { opensDomainState } from './file/opens-domain.ts';
+import type { SealFileSettings } from './program.ts';
 import { retiredPath, type ServerSeal } from './server-seal.ts';
 import type { SealedPoint } from './state.ts';
 
@@ -13,7 +13,7 @@ import type { SealedPoint } from './state.ts';
  * devices. So the result is `absent` if there is no file yet, and `closed` if only its generation could be compared.
  */
 export async function requireSealOpens(
-  settings: Settings,
+  settings: SealFileSettings,
   point: SealedPoint,
   findShares: FindShares,
 ): Promise<'opens' | 'absent' | 'closed'> {
@@ -25,7 +25,7 @@ export async function requireSealOpens(
 
 /** Like `requireSealOpens`, for a seal that is loaded already. */
 export async function requireOpensPoint(
-  settings: Settings,
+  settings: SealFileSettings,
   seal: ServerSeal,
   point: SealedPoint,
 ): Promise<void> {
@@ -37,7 +37,7 @@ export async function requireOpensPoint(
 }
 
 /** Looks for the right seal among those that a rotation leaves side by side. */
-async function findAdvice(settings: Settings, point: SealedPoint): Promise<string> {
+async function findAdvice(settings: SealFileSettings, point: SealedPoint): Promise<string> {
   const current = settings.seal.replace(/\.generation-\d+$/, '');
   for (const path of [current, retiredPath(current, point.generation)]) {
     if (path === settings.seal || !existsSync(path)) continue;

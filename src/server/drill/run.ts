@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { openDataFolder } from '../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
 import { MIB } from '../../base/lru-cache.ts';
-import type { DrillOptions, DrillResult } from '../../cli/backup/drill.ts';
 import { backupKeyFrom, requireOpenSeal } from '../../keys/seal/backup-key.ts';
 import { requireOpensPoint } from '../../keys/seal/restore-check.ts';
 import type { ServerSeal } from '../../keys/seal/server-seal.ts';
@@ -22,6 +21,7 @@ import { DRILL_ARGUMENT } from '../startup/ipc.ts';
 import { createScratch } from '../supervisor/drill-scratch.ts';
 import { frontProgram } from '../supervisor/serve.ts';
 import { startSupervisor } from '../supervisor/supervisor.ts';
+import type { DrillOptions, DrillResult } from './contract.ts';
 
 /**
  * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less.

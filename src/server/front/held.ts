@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pendingRestorePath } from '../../base/files/data-files.ts';
 import type { Log } from '../../base/log.ts';
-import { quoteForShell } from '../../cli/output.ts';
+import { quoteForShell } from '../../base/text/printable.ts';
 import type { RolledBackError } from '../backup/errors.ts';
 import { HELD, type Hold } from '../backup/recover/hold.ts';
 import { isReplacing } from '../backup/recover/replace-data.ts';

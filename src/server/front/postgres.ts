@@ -2,9 +2,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../base/log.ts';
 import { isOutage } from '../../base/outage.ts';
-import { connectToStore } from '../../cli/database.ts';
 import { awaitsRestore } from '../backup/restore/target-store.ts';
 import { isDatabaseDown } from '../platform/database/contract.ts';
+import { connectToStore } from '../platform/database/postgres/connect.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Settings } from '../settings/settings.ts';
 import { answerProbes } from '../startup/probes.ts';

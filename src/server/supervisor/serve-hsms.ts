@@ -12,9 +12,6 @@ import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import type { HostFolder } from '../../cli/hsm/machine/backup-target.ts';
-import type { ServedHsms } from '../../cli/hsm-host.ts';
-import type { Stopped } from '../../cli/serve.ts';
 import { type BackupTarget, readBackupTarget, writeBackupTarget } from '../../keys/hsm-host/backup-target.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { HostProcess } from '../../keys/hsm-host/host-process.ts';
@@ -25,6 +22,8 @@ import { createSealFile, loadSeal, openByFile } from '../../keys/seal/file/file.
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { ensureMachineId } from './machine-id.ts';
+import type { Stopped } from './running-server.ts';
+import type { HostFolder, ServedHsms } from './served-hsms.ts';
 
 const log = createLog('hsm-machine');
 

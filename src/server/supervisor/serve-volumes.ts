@@ -10,7 +10,6 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 import { lockholmVersion } from '../../base/files/version.ts';
 import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import type { ServedVolumes } from '../../cli/volume-host.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { LastCommit } from '../../keys/hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
@@ -77,4 +76,15 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
       unlock();
     }),
   };
+}
+
+export interface ServedVolumes {
+  readonly version: string;
+  /** Where it listens for nodes. */
+  readonly address: string;
+  /** Absolute paths. */
+  readonly data: string;
+  readonly keyFile: string;
+  /** Resolves when all processes have stopped, with the reason if that was an error. */
+  readonly stopped: Promise<string | undefined>;
 }

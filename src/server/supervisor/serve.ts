@@ -14,7 +14,6 @@ import { childEnvironment } from '../../base/processes/environment.ts';
 import { programFile } from '../../base/program-file.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import type { RunningServer } from '../../cli/serve.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { createSeal } from '../../keys/seal/create.ts';
 import { SealError } from '../../keys/seal/file/error.ts';
@@ -38,6 +37,7 @@ import {
   requireTlsFiles,
   requireWholeFolder,
 } from './preflight.ts';
+import type { RunningServer } from './running-server.ts';
 
 const { NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {

@@ -5,7 +5,7 @@
 import { accessSync, constants, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findTemporaryFolder, SHARED_MEMORY } from '../../base/files/temporary-folder.ts';
-import type { RunningServer } from '../../cli/serve.ts';
+import type { RunningServer } from './running-server.ts';
 
 /** The free bytes required in /dev/shm. Containers often have only 64 MiB there, too little for objects. */
 const MIN_FREE_BYTES = 1024 ** 3;

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import type { Term } from '../../../src/base/scheduling/term.ts';
 import { trustedAddress } from '../../../src/cli/key-store/cluster.ts';
 import { HostClient, type HostClientOptions } from '../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../src/keys/hsm-host/host.ts';
@@ -18,7 +19,6 @@ import {
   serverIdentity,
 } from '../../../src/keys/hsm-host/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hsm-host/server-listener.ts';
-import type { Term } from '../../../src/server/platform/database/leader.ts';
 import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import type { CloudHsm } from '../../../src/server/services/cloudhsm/cloudhsm.ts';
 import {

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { CallProcess } from '../../../src/base/processes/call-process.ts';
+import type { Term } from '../../../src/base/scheduling/term.ts';
 import { LeaderBackup, type SharedBackupParts } from '../../../src/server/backup/nodes/leader-backup.ts';
 import { NodeCommits } from '../../../src/server/backup/nodes/node-commits.ts';
 import {
@@ -19,7 +20,6 @@ import { bindBackup } from '../../../src/server/backup/start.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
-import type { Term } from '../../../src/server/platform/database/leader.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { untypedTable } from '../../../src/server/platform/database/table.ts';
 import { withFaults } from '../../support/faults.ts';

@@ -9,13 +9,13 @@ import { messageOf } from '../../../base/errors.ts';
 import { OWN_HARDWARE } from '../../../custody/laws.ts';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
+import type { RunningHost } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient, ApiFailure } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
 import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
-import type { Stopped } from '../../serve.ts';
 import { ignoreError } from '../../task.ts';
 
 export interface AddOptions extends ProfileOptions {
@@ -24,18 +24,6 @@ export interface AddOptions extends ProfileOptions {
   readonly zones?: string;
   readonly provider?: string;
   readonly providerLaw?: string;
-}
-
-export interface RunningHost {
-  /** Where it listens. */
-  readonly address: string;
-  readonly hostId: string;
-  /** The pre-shared key. */
-  readonly key: Buffer;
-  readonly hasHadHsms: boolean;
-  stop(): Promise<void>;
-  /** Resolves when all processes have stopped. */
-  readonly stopped: Promise<Stopped>;
 }
 
 /** The steps of `--restore` around the addition of the machine. */

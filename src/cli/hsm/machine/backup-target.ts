@@ -1,9 +1,11 @@
 /** Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice. */
+
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { shareDisk } from '../../../base/files/disks.ts';
 import type { BackupTarget } from '../../../keys/hsm-host/backup-target.ts';
+import type { HostFolder } from '../../../server/supervisor/served-hsms.ts';
 import { printNotice } from '../../output.ts';
 import {
   createRecoveryKey,
@@ -17,14 +19,6 @@ export interface BackupOptions {
   readonly recoveryKey?: string;
   readonly backupFolder?: string;
   readonly backupToServer?: boolean;
-}
-
-/** The data folder of a host before it starts. It may not exist yet. */
-export interface HostFolder {
-  readonly data: string;
-  readonly hostId: string | undefined;
-  readonly hasHadHsms: boolean;
-  readonly backupTarget: BackupTarget;
 }
 
 /**

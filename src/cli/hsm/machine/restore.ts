@@ -8,6 +8,7 @@ import { assertDefined, parseAccountId } from '../../../base/ids.ts';
 import { hsmBackupsPath } from '../../../keys/hsm-host/files.ts';
 import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../keys/hsm-host/tenant-machine-id.ts';
+import type { HostFolder } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient } from '../../api-client.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
@@ -25,7 +26,6 @@ import { showStep } from '../../task.ts';
 import { createPrivateFolder } from '../../user-state.ts';
 import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
 import type { AddOptions } from './add.ts';
-import type { HostFolder } from './backup-target.ts';
 
 export interface MachineRestoreOptions extends AddOptions {
   readonly restore: string;

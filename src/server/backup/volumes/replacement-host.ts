@@ -9,9 +9,10 @@
 
 import { messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
+import type { Term } from '../../../base/scheduling/term.ts';
 import type { VolumeCalls, VolumeClient } from '../../../keys/volume-host/client.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import type { LeaderWork, Term } from '../../platform/database/leader.ts';
+import type { LeaderWork } from '../../platform/database/leader.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';

@@ -8,7 +8,7 @@ import type { CallProcess } from '../../../base/processes/call-process.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
-import type { Term } from '../../platform/database/leader.ts';
+import type { Term } from '../../../base/scheduling/term.ts';
 import { LEASE_MS } from '../../platform/database/nodes.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';

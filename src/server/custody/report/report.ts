@@ -1,7 +1,7 @@
 /** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
 
 import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
-import type { NoticedBy, Verdict, Way } from '../../../custody/answers.ts';
+import type { CellReport } from '../../../custody/cell.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { Question, Subject } from '../../../custody/judge.ts';
 import type { Level } from '../../../custody/levels.ts';
@@ -13,25 +13,6 @@ import type { SubjectKind } from './found-subject.ts';
 export const REPORT_FORMAT = 'lockholm-custody-report';
 export const REPORT_VERSION = 2;
 
-export interface VerdictReport {
-  /** The short form of the verdict: see `cellText`. */
-  readonly text: string;
-  readonly answer: Verdict['answer'];
-  readonly ways: readonly Way[];
-  /** Each way in words. */
-  readonly inFull: readonly string[];
-  /** Set if an unknown party may have the material. Checks then treat the verdict as `alone`. */
-  readonly notKnown?: true;
-  /**
-   * The actors who would notice the least noticeable way. Absent if none is on record, or if the tenant takes part in
-   * each.
-   */
-  readonly seenBy?: NoticedBy;
-}
-export interface CellReport extends VerdictReport {
-  /** The verdict after the next start, if replacing the software would change it. */
-  readonly fromNextStart?: VerdictReport;
-}
 export interface Exposure {
   readonly material: string;
   readonly party: string;

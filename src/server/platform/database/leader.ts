@@ -7,19 +7,10 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import type { Term } from '../../../base/scheduling/term.ts';
 import { isConflict } from './conflict.ts';
 import { isInState, type RowState, type Store, StoreError } from './contract.ts';
 import { withCommit } from './with-commit.ts';
-
-/** One uninterrupted period in which this node leads. */
-export interface Term {
-  /** Aborts when the term ends, or when the work is stopped. */
-  readonly signal: AbortSignal;
-  /** Runs `work` in this term. Only work that an outside event starts, such as a call or a listener, needs it. */
-  run<T>(work: () => T): T;
-  /** Rejects with StoreError if another node leads. Await it just before an effect outside the database. */
-  confirm(): Promise<void>;
-}
 
 /** Starts timers and loops, and returns a function that stops them and waits for them. It MUST NOT throw. */
 export type LeaderWork = (term: Term) => () => MaybePromise<unknown>;

@@ -8,12 +8,12 @@ import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { connectToStore } from '../../../../src/cli/database.ts';
 import { countOpening } from '../../../../src/server/backup/recover/reconciler.ts';
 import { commitsForHosts } from '../../../../src/server/log/host-commits.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import type { StoreCut } from '../../../../src/server/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
+import { connectToStore } from '../../../../src/server/platform/database/postgres/connect.ts';
 import { enterGate } from '../../../../src/server/platform/database/postgres/gate.ts';
 import { loadRows, requireEmpty } from '../../../../src/server/platform/database/postgres/loader.ts';
 import {

@@ -2,13 +2,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
+import type { Term } from '../../../../src/base/scheduling/term.ts';
 import { ignoreConflict } from '../../../../src/server/platform/database/conflict.ts';
-import {
-  fenceCommits,
-  Leadership,
-  outsideTerm,
-  type Term,
-} from '../../../../src/server/platform/database/leader.ts';
+import { fenceCommits, Leadership, outsideTerm } from '../../../../src/server/platform/database/leader.ts';
 import { LEASE_MS, liveNodes } from '../../../../src/server/platform/database/nodes.ts';
 import { withRowLock } from '../../../../src/server/platform/database/row-lock.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';

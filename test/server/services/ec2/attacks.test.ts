@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import type { Term } from '../../../../src/base/scheduling/term.ts';
 import { VolumeError } from '../../../../src/keys/volume-host/errors.ts';
 import { Captures, type CapturesParts } from '../../../../src/server/backup/volumes/captures.ts';
-import type { Term } from '../../../../src/server/platform/database/leader.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
 import { JobRunner, type JobRunnerOptions } from '../../../../src/server/platform/jobs/job-runner.ts';

@@ -4,11 +4,11 @@
  */
 
 import type { Log } from '../../../../base/log.ts';
+import type { Term } from '../../../../base/scheduling/term.ts';
 import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
-import type { Term } from '../../../platform/database/leader.ts';
 import { remoteCopiesOf } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { clusterTable, type HsmRecord, locationOf, type StoredCluster } from '../cluster.ts';

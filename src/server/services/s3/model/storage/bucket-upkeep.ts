@@ -2,9 +2,10 @@
 
 import { DAY_MS } from '../../../../../base/clock.ts';
 import { messageOf } from '../../../../../base/errors.ts';
+import type { Term } from '../../../../../base/scheduling/term.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
-import { outsideTerm, type Term } from '../../../../platform/database/leader.ts';
+import { outsideTerm } from '../../../../platform/database/leader.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';

@@ -1,0 +1,31 @@
+/** What the command that started a host of HSMs learns about it. */
+import type { BackupTarget } from '../../keys/hsm-host/backup-target.ts';
+import type { Stopped } from './running-server.ts';
+
+/** The data folder of a host before it starts. It may not exist yet. */
+export interface HostFolder {
+  readonly data: string;
+  readonly hostId: string | undefined;
+  readonly hasHadHsms: boolean;
+  readonly backupTarget: BackupTarget;
+}
+
+export interface RunningHost {
+  /** Where it listens. */
+  readonly address: string;
+  readonly hostId: string;
+  /** The pre-shared key. */
+  readonly key: Buffer;
+  readonly hasHadHsms: boolean;
+  stop(): Promise<void>;
+  /** Resolves when all processes have stopped. */
+  readonly stopped: Promise<Stopped>;
+}
+
+export interface ServedHsms extends RunningHost {
+  readonly version: string;
+  /** Absolute paths. */
+  readonly data: string;
+  readonly keyFile: string;
+  readonly sealBesideData: boolean;
+}
