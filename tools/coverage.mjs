@@ -1,4 +1,4 @@
-/** npm run coverage: measures which branches of src/ the tests reach. See "Coverage and mutants" in CONTRIBUTING.md. */
+/** npm run coverage: measures which branches of src/ the tests reach. See docs/internals/testing.md#coverage-and-mutants. */
 import {
   chmodSync,
   copyFileSync,

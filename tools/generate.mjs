@@ -9,17 +9,7 @@ import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
  * The files that generators and their formatter read, and the folders that they write to. A generator finds the
  * clone by its own path.
  */
-const parts = [
-  'package.json',
-  'biome.json',
-  '.gitignore',
-  'ARCHITECTURE.md',
-  'src',
-  'tools',
-  'docs',
-  'schemas',
-  'packaging',
-];
+const parts = ['package.json', 'biome.json', '.gitignore', 'src', 'tools', 'docs', 'schemas', 'packaging'];
 
 const generators = (root) =>
   readdirSync(join(root, 'tools')).filter((name) => /^generate-.*\.ts$/.test(name));

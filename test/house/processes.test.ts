@@ -1,4 +1,4 @@
-/** Keeps the trust boundaries in ARCHITECTURE.md true. */
+/** Keeps the trust boundaries in docs/internals/processes.md true. */
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path/posix';
 import { test } from 'node:test';
@@ -9,7 +9,7 @@ import { roundUp, withProcessTable } from '../../tools/processes/table.ts';
 import { importsOf, read, sourceFiles } from './source.ts';
 
 test('the table of processes is current: npm run generate', () => {
-  assert.equal(read('ARCHITECTURE.md'), withProcessTable(read('ARCHITECTURE.md')));
+  assert.equal(read('docs/internals/processes.md'), withProcessTable(read('docs/internals/processes.md')));
 });
 
 for (const { name, entries, opens } of processes) {

@@ -1,4 +1,4 @@
-/** Lockholm's processes, with the secrets that each can see. ARCHITECTURE.md shows this table, and test/house/ checks it. */
+/** Lockholm's processes, with the secrets that each can see. docs/internals/processes.md shows this table, and test/house/ checks it. */
 import { parseFile } from './imports.ts';
 
 /** The files in src/ without which a secret cannot be opened by Lockholm's own code. */
@@ -65,7 +65,7 @@ export const processes: readonly Process[] = [
     name: 'HSM host',
     entries: ['keys/hsm-host/main.ts'],
     secrets:
-      'The pre-shared keys for [connections between hosts](docs/internals/decisions/hsm-hosts.md). It has the encrypted files and backups of HSMs. It passes ' +
+      'The pre-shared keys for [connections between hosts](decisions/hsm-hosts.md). It has the encrypted files and backups of HSMs. It passes ' +
       'on the sockets of clients and of host secrets without reading them, though it could.',
     opens: [],
   },
@@ -80,7 +80,7 @@ export const processes: readonly Process[] = [
     name: 'broker',
     entries: ['keys/hsm-host/broker/main.ts'],
     secrets:
-      "The PIN of one cluster's [device](docs/internals/decisions/pkcs11.md), and the data of its calls. The vendor's native module runs in it.",
+      "The PIN of one cluster's [device](decisions/pkcs11.md), and the data of its calls. The vendor's native module runs in it.",
     opens: ['PKCS#11 modules'],
   },
   {
@@ -115,14 +115,14 @@ export const processes: readonly Process[] = [
     name: '`lockholm volume host`',
     entries: ['main.ts', 'cli/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
     secrets:
-      'The pre-shared key of [its nodes](docs/internals/decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
+      'The pre-shared key of [its nodes](decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
     opens: [],
   },
   {
     name: '`lockholm backup drill`',
     entries: ['main.ts', 'cli/backup.ts', 'server/drill/run.ts'],
     secrets:
-      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](docs/internals/decisions/continuous-backup.md#drills), whose front sends it only counts.",
+      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](decisions/continuous-backup.md#drills), whose front sends it only counts.",
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
   {

@@ -1,4 +1,4 @@
-/** The table of processes in ARCHITECTURE.md. */
+/** The table of processes in docs/internals/processes.md. */
 import { loadedFrom } from './imports.ts';
 import { type Process, processes } from './processes.ts';
 
@@ -30,7 +30,8 @@ function rowOf({ name, entries, secrets, opens }: Process): string {
 /** Returns the page with a current table. Throws if the page has no place for it. */
 export function withProcessTable(page: string): string {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (begin === -1 || end < begin) throw new Error(`ARCHITECTURE.md lacks the lines ${BEGIN} and ${END}`);
+  if (begin === -1 || end < begin)
+    throw new Error(`docs/internals/processes.md lacks the lines ${BEGIN} and ${END}`);
   const table = [
     '| process | secrets that it sees | loads the code that decrypts or opens | lines in `src/`, at most | packages |',
     '|---|---|---|---|---|',

@@ -1,4 +1,4 @@
-/** CONTRIBUTING.md shows code of the project: each block is in the file that the text before it names. */
+/** The recipe for an operation shows code of the project: each block is in the file that the text before it names. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,9 +11,12 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const unindented = (block: string): string => block.replace(/^ {3}/gm, '');
 
 test('the steps for adding an operation match the code of a real operation', () => {
-  const text = read('CONTRIBUTING.md');
-  const section = text.slice(text.indexOf('## Adding an operation'), text.indexOf('## Adding a service'));
+  const section = read('docs/internals/adding-an-operation.md');
   const blocks = [...section.matchAll(/`((?:src|test)\/[^`]+\.ts)`[^`]*\n {3}```ts\n(.*?)^ {3}```$/gms)];
   assert.equal(blocks.length, 3);
   for (const [, file = '', block = ''] of blocks) assert.ok(read(file).includes(unindented(block)), file);
+});
+
+test('CONTRIBUTING.md has at most 8 KB', () => {
+  assert.ok(Buffer.byteLength(read('CONTRIBUTING.md')) <= 8000);
 });

@@ -1,4 +1,4 @@
-/** Follows "Adding a service" of CONTRIBUTING.md in a copy of the project. */
+/** Follows docs/internals/adding-a-service.md in a copy of the project. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -22,7 +22,7 @@ test('the example service compiles, and passes the acceptance suite', () => {
   const modules = [join(root, 'node_modules'), copy.path];
   if (spawnSync('cp', ['-al', ...modules]).status !== 0) spawnSync('cp', ['-a', ...modules]);
   const schema = newestSchema() + 1;
-  const [, section = ''] = readFileSync(inCopy('CONTRIBUTING.md'), 'utf8').split('## Adding a service');
+  const section = readFileSync(inCopy('docs/internals/adding-a-service.md'), 'utf8');
   for (const [, file = '', block = ''] of section.matchAll(/`([^`]+)`:\n\n {3}```\w+\n(.*?)^ {3}```$/gms)) {
     mkdirSync(dirname(inCopy(file)), { recursive: true });
     writeFileSync(inCopy(file), block.replace(/sinceSchema: \d+/, `sinceSchema: ${schema}`));

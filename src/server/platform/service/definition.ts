@@ -1,6 +1,6 @@
 /**
  * What a service declares about itself. No member is optional, so an omission is a type error. A definition is static,
- * because the generators and the commands read it without a server. See "Adding a service" in CONTRIBUTING.md.
+ * because the generators and the commands read it without a server. See docs/internals/adding-a-service.md.
  */
 
 import type { AtLimit, FaultNames, Service } from '../../../base/aws/call.ts';
