@@ -8,7 +8,7 @@ import { blankTile, TILE_WIDTH, TreeEdge } from '../src/base/tlog/tiles.ts';
 import { BUNDLE_LEAVES, encodeBundle } from '../src/server/log/tree/bundle.ts';
 import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
 import { readRecord } from '../src/server/log/tree/stored-tree.ts';
-import { leafHash } from '../src/server/platform/audit/entry.ts';
+import { leafHash } from '../src/verify/log/entry.ts';
 import { createEncoder } from '../src/server/platform/audit/event.ts';
 import { Snapshots } from '../src/server/platform/audit/follower/snapshots.ts';
 import { createHead, extendLog, readHead } from '../src/server/platform/audit/journal/head.ts';

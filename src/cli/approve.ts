@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { replaceFileDurably } from '../base/files/durable-file.ts';
-import { parseSignedFile } from '../verify/approvals/documents.ts';
+import { parseSignedFile } from '../verify/approvals/signed-file.ts';
 import { formatFile, readText } from './custodians/files.ts';
 import { signFile } from './custodians/sign.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';

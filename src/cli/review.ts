@@ -6,7 +6,7 @@ import {
   needsReview,
   type Review,
 } from '../server/platform/service/custodians/actions.ts';
-import type { SignedFile } from '../verify/approvals/documents.ts';
+import type { SignedFile } from '../verify/approvals/signed-file.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';
 import { fetchCustodians } from './custodians/show.ts';

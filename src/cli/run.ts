@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { needsReview } from '../server/platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
-import { parseSignedFile, type SignedFile } from '../verify/approvals/documents.ts';
+import { parseSignedFile, type SignedFile } from '../verify/approvals/signed-file.ts';
 import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
 import { HSM_HOST_GIVEN_UP } from './hsm/give-up.ts';

@@ -52,7 +52,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'base/text/schema.ts',
     'keys/hsm/protocol/attributes.ts#decodeNumber',
     'keys/hsm/protocol/chain.ts#parseCertificate',
-    'verify/approvals/documents.ts#parseDocument',
+    'verify/approvals/signed-file.ts#parseDocument',
     'server/platform/api/json/base64.ts',
     'server/platform/api/json/decode.ts#decodeTimestamp',
     'server/services/kms/rules/grants.ts#parseGrantName',

@@ -7,7 +7,7 @@ import {
   type Role,
   type Rules,
 } from '../../src/server/platform/service/custodians/rules.ts';
-import { type SignedFile, signedText } from '../../src/verify/approvals/documents.ts';
+import { type SignedFile, signedText } from '../../src/verify/approvals/signed-file.ts';
 
 /** A key depends only on the name, so that tests can sign for the custodians of the fixtures. */
 const privateKeyOf = (name: string): KeyObject =>

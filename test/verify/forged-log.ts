@@ -6,7 +6,7 @@ import { type Checkpoint, checkpointText } from '../../src/base/tlog/checkpoint.
 import { signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
-import { leafHash } from '../../src/server/platform/audit/entry.ts';
+import { leafHash } from '../../src/verify/log/entry.ts';
 import type { Statement } from '../../src/server/platform/service/custodians/actions.ts';
 import type { Rules } from '../../src/server/platform/service/custodians/rules.ts';
 import { digestHash, type Expiry } from '../../src/verify/log/account-digest.ts';

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { parseEnvelope } from '../../src/server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../src/verify/log/entry.ts';
 import type { Client } from './client.ts';
 import { prepareWorkloads, type Register, type Reply, type Round, type Workload } from './workloads.ts';
 

@@ -4,7 +4,7 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
-import { parseEnvelope } from '../../server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../verify/log/entry.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { type ReadOptions, readJournal } from './journal.ts';

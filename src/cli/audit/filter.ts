@@ -4,7 +4,7 @@ import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
 import { accountInArn, parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { isOwnerCopy, type JournalEntry } from '../../server/platform/audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope } from '../../server/platform/audit/entry.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { readJournal } from './journal.ts';
 import { type NamedKeys, namedKeys } from './named-keys.ts';

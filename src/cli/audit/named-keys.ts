@@ -13,7 +13,7 @@ import {
   envelopeIncludes,
   parseBody,
   parseEnvelope,
-} from '../../server/platform/audit/entry.ts';
+} from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readJournal } from './journal.ts';

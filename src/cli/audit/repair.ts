@@ -9,7 +9,7 @@ import { actAsOwner } from '../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { HOME_REGION } from '../../base/ids.ts';
 import { refuseEarlierFolder } from '../../server/convert/earlier-folder.ts';
-import { ENTRY_LOST } from '../../server/platform/audit/entry.ts';
+import { ENTRY_LOST } from '../../verify/log/entry.ts';
 import { createEncoder } from '../../server/platform/audit/event.ts';
 import type { Head } from '../../server/platform/audit/journal/format.ts';
 import { isIntact, repairSegment } from '../../server/platform/audit/journal/local/repair.ts';

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { printableJson } from '../../base/text/printable.ts';
 import { toCloudTrail } from '../../server/platform/audit/cloudtrail.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
-import { leafHash, parseEnvelope } from '../../server/platform/audit/entry.ts';
+import { leafHash, parseEnvelope } from '../../verify/log/entry.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { Failure } from '../failure.ts';

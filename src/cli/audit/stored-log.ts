@@ -6,7 +6,7 @@ import { readTile } from '../../server/log/tree/bundle.ts';
 import { bundlesInFolder } from '../../server/log/tree/bundle-store.ts';
 import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../server/platform/audit/tree-rows.ts';
 import { RULES_ROW, rulesTable } from '../../server/platform/service/custodians/rules.ts';
-import type { StoredLog } from '../../verify/log/verify.ts';
+import type { StoredLog } from '../../verify/log/whole-log.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { findNode, firstRetained, readJournal } from './journal.ts';

@@ -5,7 +5,7 @@ import type { LogEvent } from '../../base/aws/shapes/lockholm.ts';
 import { printableJson } from '../../base/text/printable.ts';
 import { toCloudTrail } from '../../server/platform/audit/cloudtrail.ts';
 import { type JournalEntry, JournalError } from '../../server/platform/audit/contract.ts';
-import { parseEvent } from '../../server/platform/audit/entry.ts';
+import { parseEvent } from '../../verify/log/entry.ts';
 import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { isRowsChanged } from '../../server/platform/audit/fresh-rows/entries.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';

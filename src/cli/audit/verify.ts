@@ -9,11 +9,11 @@ import { TileTree } from '../../base/tlog/tiles.ts';
 import { HistoryFile } from '../../server/log/history/history-file.ts';
 import { requireExtendsSeen } from '../../server/log/tree/stored-tree.ts';
 import { JournalError } from '../../server/platform/audit/contract.ts';
-import { isOwnEvent, parseBody } from '../../server/platform/audit/entry.ts';
+import { isOwnEvent, parseBody } from '../../verify/log/entry.ts';
 import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
 import { headOf } from '../../server/platform/audit/tree-rows.ts';
 import { RowError } from '../../server/platform/database/rows-contract.ts';
-import { parseEntry, verifyEntries } from '../../verify/log/verify.ts';
+import { parseEntry, verifyEntries } from '../../verify/log/whole-log.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -123,7 +123,7 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
-  const approvals = new (await import('../../verify/approvals/approvals.ts')).ApprovalCheck(
+  const approvals = new (await import('../../verify/approvals/replay.ts')).ApprovalCheck(
     checkpoint,
     log.rules ? [log.rules] : [],
   );
@@ -191,7 +191,7 @@ function describeGap(facts: unknown): string {
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
-  const { approvalLine } = await import('../../verify/approvals/approvals.ts');
+  const { approvalLine } = await import('../../verify/approvals/replay.ts');
   const { Extends, Times, Witnesses } = result;
   const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
   printFacts([

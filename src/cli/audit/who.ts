@@ -4,7 +4,7 @@ import { addressInWords } from '../../base/aws/source-address.ts';
 import { PERSON_HELP } from '../../server/custody/person-name.ts';
 import { SUBJECT_HELP } from '../../server/custody/subject-name.ts';
 import { isOwnerCopy } from '../../server/platform/audit/contract.ts';
-import { parseEvent } from '../../server/platform/audit/entry.ts';
+import { parseEvent } from '../../verify/log/entry.ts';
 import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';

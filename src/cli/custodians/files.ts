@@ -3,7 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { printableJson } from '../../base/text/printable.ts';
-import type { SignedFile } from '../../verify/approvals/documents.ts';
+import type { SignedFile } from '../../verify/approvals/signed-file.ts';
 import { Failure } from '../failure.ts';
 import { printJson } from '../output.ts';
 

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { unpadded } from '../../base/text/printable.ts';
 import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
 import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
-import type { SignedFile } from '../../verify/approvals/documents.ts';
+import type { SignedFile } from '../../verify/approvals/signed-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callUnchecked } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';

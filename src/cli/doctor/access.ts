@@ -8,7 +8,7 @@ import { Validity } from '../../base/files/trust/validity.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
 import { dateProblem } from '../../server/platform/service/custodians/actions.ts';
-import { parseSignedFile } from '../../verify/approvals/documents.ts';
+import { parseSignedFile } from '../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { filesBeside } from '../init/layout.ts';
 import { quoteForShell } from '../output.ts';

@@ -6,7 +6,7 @@ import {
   type DecisionExplanation,
   explainDecision,
 } from '../../server/platform/audit/decision-explanation.ts';
-import { parseEnvelope } from '../../server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../verify/log/entry.ts';
 import { lastEntries } from '../audit/journal.ts';
 import { addJournalAdvice } from '../audit/tail.ts';
 import { Failure } from '../failure.ts';

@@ -15,7 +15,7 @@ import { syncFolder } from '../../base/files/durable-file.ts';
 import { listIfExists } from '../../base/files/missing-files.ts';
 import type { Log } from '../../base/log.ts';
 import { type JournalEntry, JournalError } from '../platform/audit/contract.ts';
-import { eventId, parseEnvelope } from '../platform/audit/entry.ts';
+import { eventId, parseEnvelope } from '../../verify/log/entry.ts';
 import type { LogRecord } from '../platform/audit/journal/format.ts';
 import { type LogParts, readHead } from '../platform/audit/journal/head.ts';
 import { importLog } from '../platform/audit/journal/transfer.ts';

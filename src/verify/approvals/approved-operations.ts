@@ -1,5 +1,5 @@
 /** The entries of a log that need an approval once the server has custodians: docs/internals/formats/approvals.md, "Replay". */
-import type { ParsedEvent } from '../../server/platform/audit/entry.ts';
+import type { ParsedEvent } from '../log/entry.ts';
 import type { Statement } from '../../server/platform/service/custodians/actions.ts';
 import type { CoveredAction } from '../../server/platform/service/custodians/rules.ts';
 import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';

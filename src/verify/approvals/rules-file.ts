@@ -12,7 +12,7 @@ import {
   type Rules,
   roles,
 } from '../../server/platform/service/custodians/rules.ts';
-import { closed, parseDocument } from './documents.ts';
+import { closed, parseDocument } from './signed-file.ts';
 import { meetsQuorum } from './quorum.ts';
 
 /** The signatures of all must fit into one event. */

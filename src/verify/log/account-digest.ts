@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { accountInArn } from '../../base/ids.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
 import type { EncodedEvent } from '../../server/platform/audit/contract.ts';
-import { envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from '../../server/platform/audit/entry.ts';
+import { envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from './entry.ts';
 
 export const ACCOUNT_DIGEST = 'AccountDigest';
 

@@ -7,10 +7,10 @@ import { checkWitnesses } from '../../cli/audit/saved-checkpoint.ts';
 import type { Saved } from '../../cli/audit/tenant/saved.ts';
 import type { Trust } from '../../cli/audit/trust.ts';
 import { Failure } from '../../cli/failure.ts';
-import type { ParsedEvent } from '../../server/platform/audit/entry.ts';
-import { ApprovalCheck } from '../approvals/approvals.ts';
+import type { ParsedEvent } from '../log/entry.ts';
+import { ApprovalCheck } from '../approvals/replay.ts';
 import type { Expiry, JournalState } from '../log/account-digest.ts';
-import { beginOf, DigestChain, type Tally } from './chain.ts';
+import { beginOf, DigestChain, type Tally } from './digest-chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 
 export interface Expected extends Trust {

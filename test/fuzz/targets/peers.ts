@@ -37,8 +37,8 @@ import { parseSignedReport } from '../../../src/server/custody/report/signed.ts'
 import { parseXmlError } from '../../../src/server/platform/bucket/s3-wire.ts';
 import { parseMarker } from '../../../src/server/services/s3/content/bucket/marker.ts';
 import { parseUnsealRequest } from '../../../src/server/supervisor/sealed.ts';
-import { parseSignedFile, signedText } from '../../../src/verify/approvals/documents.ts';
-import { parseEntry } from '../../../src/verify/log/verify.ts';
+import { parseSignedFile, signedText } from '../../../src/verify/approvals/signed-file.ts';
+import { parseEntry } from '../../../src/verify/log/whole-log.ts';
 import { parseRecord, schemas } from '../../../src/verify/tenant/evidence.ts';
 import { keyBinding } from '../../support/bindings.ts';
 import { be, READ, requestBytes } from '../../support/nbd-client.ts';

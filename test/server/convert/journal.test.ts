@@ -12,7 +12,7 @@ import {
   type JournalConversion,
 } from '../../../src/server/convert/journal.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
-import { leafHash } from '../../../src/server/platform/audit/entry.ts';
+import { leafHash } from '../../../src/verify/log/entry.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
 import { collect, event, NODE, temporaryFolder } from '../platform/audit/sample.ts';

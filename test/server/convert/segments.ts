@@ -9,7 +9,7 @@ import {
   segmentPath,
 } from '../../../src/server/convert/segments/segment-file.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
-import { leafHash } from '../../../src/server/platform/audit/entry.ts';
+import { leafHash } from '../../../src/verify/log/entry.ts';
 import { NODE } from '../platform/audit/sample.ts';
 
 /** A segment is a list of writes, and a write is a list of events. */

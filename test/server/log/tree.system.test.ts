@@ -10,7 +10,7 @@ import { HistoryFile } from '../../../src/server/log/history/history-file.ts';
 import { beginNewLog } from '../../../src/server/log/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log/tree/bundle.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
-import { entryAccount, leafHash } from '../../../src/server/platform/audit/entry.ts';
+import { entryAccount, leafHash } from '../../../src/verify/log/entry.ts';
 import {
   chainsTable,
   TREE_ROW,

@@ -17,7 +17,7 @@ import { operatorService } from '../../../src/server/operator/service.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
 import { operatorCaller } from '../../../src/server/platform/api/operator-json.ts';
 import type { EncodedEvent, EventFacts } from '../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../src/server/platform/audit/entry.ts';
+import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
 import { Directory } from '../../../src/server/platform/auth/directory/directory.ts';

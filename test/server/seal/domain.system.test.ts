@@ -3,7 +3,7 @@ import { copyFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../src/server/platform/audit/entry.ts';
+import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { accessKeyTable, newRootAccessKey } from '../../../src/server/platform/auth/access-keys.ts';
 import { isConflict } from '../../../src/server/platform/database/conflict.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';

@@ -9,7 +9,7 @@ import {
   leafHash,
   parseBody,
   parseEnvelope,
-} from '../../../src/server/platform/audit/entry.ts';
+} from '../../../src/verify/log/entry.ts';
 import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
 import { type CounterReport, checkCounters } from '../../server/platform/audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';

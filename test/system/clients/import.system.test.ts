@@ -19,7 +19,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { readJournal } from '../../../src/cli/audit/journal.ts';
-import { parseEnvelope } from '../../../src/server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { collectArchive } from '../../../src/cli/orders/archive.ts';
-import { signedText } from '../../../src/verify/approvals/documents.ts';
+import { signedText } from '../../../src/verify/approvals/signed-file.ts';
 import { s3Caller } from '../../server/services/s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';

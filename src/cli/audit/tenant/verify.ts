@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { printable, printableJson } from '../../../base/text/printable.ts';
 import { parseVerifierKey, verifierKey } from '../../../base/tlog/note.ts';
 import { recordOf } from '../../../server/platform/audit/cloudtrail.ts';
-import { approvalLine } from '../../../verify/approvals/approvals.ts';
+import { approvalLine } from '../../../verify/approvals/replay.ts';
 import { checkLog, type Expected, UnacceptedLoss, type Verified } from '../../../verify/tenant/check.ts';
 import { readEvidence } from '../../../verify/tenant/evidence.ts';
 import { ApiClient } from '../../api-client.ts';

@@ -1,7 +1,7 @@
 /** Describes the calls that a rollback undoes, in enough detail for the operator to repeat the revocations among them. */
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { type Envelope, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 
 /** One line of `later-calls.jsonl`. */

@@ -20,7 +20,7 @@ import {
   VERSION,
 } from '../../convert/segments/segment-file.ts';
 import type { JournalEntry, ServerJournal } from '../../platform/audit/contract.ts';
-import { isLostEntry, leafHash } from '../../platform/audit/entry.ts';
+import { isLostEntry, leafHash } from '../../../verify/log/entry.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { type LogSnapshot, snapshotLog } from '../../platform/audit/journal/transfer.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';

@@ -2,7 +2,7 @@
 import type { Log } from '../../../base/log.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
-import { ENTRY_LOST, leafHash, parseEnvelope } from '../../platform/audit/entry.ts';
+import { ENTRY_LOST, leafHash, parseEnvelope } from '../../../verify/log/entry.ts';
 import { readHeaders, readSegments } from './read-segments.ts';
 import { chainStart } from './segment-file.ts';
 

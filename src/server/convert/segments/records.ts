@@ -1,6 +1,6 @@
 /** Encodes entries as the records of a segment's two files: docs/internals/formats/journal-segments.md, "Records". */
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { eventId, leafHash } from '../../platform/audit/entry.ts';
+import { eventId, leafHash } from '../../../verify/log/entry.ts';
 import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';
 import { ERASED, FRAME_HEAD, type Frame, parseFrame } from './frames.ts';
 import type { FileKind } from './segment-file.ts';

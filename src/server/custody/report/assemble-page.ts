@@ -2,7 +2,7 @@
 
 import { toIsoTime } from '../../../custody/basis.ts';
 import { type Fact, factText } from '../../../custody/facts.ts';
-import { leafHash } from '../../platform/audit/entry.ts';
+import { leafHash } from '../../../verify/log/entry.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';

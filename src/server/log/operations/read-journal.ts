@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { count, flag, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { MIB } from '../../../base/lru-cache.ts';
-import { envelopeIncludes } from '../../platform/audit/entry.ts';
+import { envelopeIncludes } from '../../../verify/log/entry.ts';
 import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 

@@ -10,7 +10,7 @@ import {
   type JournalState,
 } from '../../../verify/log/account-digest.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { leafHash } from '../../platform/audit/entry.ts';
+import { leafHash } from '../../../verify/log/entry.ts';
 import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import {
   chainsTable,

@@ -2,7 +2,7 @@
 import { HASH_SIZE } from '../../../base/tlog/merkle.ts';
 import { isDigested } from '../../../verify/log/account-digest.ts';
 import type { EncodedEvent, Journal, JournalEntry } from '../../platform/audit/contract.ts';
-import { type EntryFacts, entryAccount, leafText } from '../../platform/audit/entry.ts';
+import { type EntryFacts, entryAccount, leafText } from '../../../verify/log/entry.ts';
 
 /** Consecutive entries. */
 export interface LeafRun {

@@ -7,7 +7,7 @@ import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import type { StatementPurpose } from '../../../base/tlog/checkpoint.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
-import { entryTime } from '../../platform/audit/entry.ts';
+import { entryTime } from '../../../verify/log/entry.ts';
 import {
   type LogTree,
   type PublishedCheckpoint,

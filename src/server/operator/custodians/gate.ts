@@ -164,7 +164,7 @@ async function isRepetition(
   content: string,
 ): Promise<boolean> {
   if (!coverage.isExempt?.(input)) return false;
-  const { statement } = (await import('../../../verify/approvals/verify.ts')).parseSignedFile(content);
+  const { statement } = (await import('../../../verify/approvals/signers.ts')).parseSignedFile(content);
   const spent = (await rows.get(actionTable, statement.id))?.value.statement;
   return spent?.operation === operation.name && isDeepStrictEqual(spent.input, input);
 }
@@ -178,7 +178,7 @@ async function checkRequest(
   { record, time }: OperatorCall,
 ): Promise<ApprovedAction> {
   const { rows, coverage } = covered;
-  const { parseSignedFile, verifyRequest } = await import('../../../verify/approvals/verify.ts');
+  const { parseSignedFile, verifyRequest } = await import('../../../verify/approvals/signers.ts');
   const file = parseSignedFile(content);
   const { statement } = file;
   record.additionalEventData = { request: statement.id };

@@ -6,7 +6,7 @@ import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/clie
 import { callUnchecked } from '../../../../src/cli/operator-client.ts';
 import type { Statement } from '../../../../src/server/platform/service/custodians/actions.ts';
 import type { Rules } from '../../../../src/server/platform/service/custodians/rules.ts';
-import type { SignedFile } from '../../../../src/verify/approvals/documents.ts';
+import type { SignedFile } from '../../../../src/verify/approvals/signed-file.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import {
   approvedRequest,

@@ -13,7 +13,7 @@ import type { OperatorOperation } from '../../../../src/server/platform/service/
 import type { Domain } from '../../../../src/server/seal/domain-keys/domain.ts';
 import type { StartContext } from '../../../../src/server/settings/start-context.ts';
 import { settingRows } from '../../../../src/server/settings/table.ts';
-import type { SignedFile } from '../../../../src/verify/approvals/documents.ts';
+import type { SignedFile } from '../../../../src/verify/approvals/signed-file.ts';
 import {
   approvedRequest,
   draft,

@@ -15,7 +15,7 @@ import {
   type Envelope,
   parseBody,
   parseEnvelope,
-} from '../../../../src/server/platform/audit/entry.ts';
+} from '../../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { ownerAuthorizer } from '../../../../src/server/platform/auth/authorizer.ts';
 import { SigV4Verifier } from '../../../../src/server/platform/auth/sigv4/verifier.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseBody } from '../../../../src/server/platform/audit/entry.ts';
+import { parseBody } from '../../../../src/verify/log/entry.ts';
 import { event, facts } from './sample.ts';
 
 const errorCode = 'AccessDeniedException';

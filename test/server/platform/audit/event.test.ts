@@ -10,7 +10,7 @@ import {
   leafHash,
   parseBody,
   parseEnvelope,
-} from '../../../../src/server/platform/audit/entry.ts';
+} from '../../../../src/verify/log/entry.ts';
 import { createEncoder, ENVELOPE_MAX } from '../../../../src/server/platform/audit/event.ts';
 import { rounds } from '../../../support/random.ts';
 import { hex, readVectors } from '../../../support/vectors.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { replaceFileDurably } from '../../../../src/base/files/durable-file.ts';
 import { MIB } from '../../../../src/base/lru-cache.ts';
-import { isLostEntry } from '../../../../src/server/platform/audit/entry.ts';
+import { isLostEntry } from '../../../../src/verify/log/entry.ts';
 import { decodeBlock } from '../../../../src/server/platform/audit/journal/format.ts';
 import { buildBlock } from '../../../../src/server/platform/audit/journal/head.ts';
 import { encodeFrame, findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';

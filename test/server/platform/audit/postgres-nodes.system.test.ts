@@ -9,7 +9,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { AwsClient } from 'aws4fetch';
 import { readJournal } from '../../../../src/cli/audit/journal.ts';
 import { callOperator } from '../../../../src/cli/operator-client.ts';
-import { parseEnvelope } from '../../../../src/server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../../../support/environment.ts';
 import { startNodes } from '../../../support/nodes.ts';

@@ -10,7 +10,7 @@ import type {
   JournalEntry,
 } from '../../../../src/server/platform/audit/contract.ts';
 import { explainDecision } from '../../../../src/server/platform/audit/decision-explanation.ts';
-import { entryFacts, parseBody, parseEvent } from '../../../../src/server/platform/audit/entry.ts';
+import { entryFacts, parseBody, parseEvent } from '../../../../src/verify/log/entry.ts';
 import { summarize } from '../../../../src/server/platform/audit/event-summary.ts';
 import type { Reducer } from '../../../../src/server/platform/audit/follower/fold.ts';
 import { accessKeyUses } from '../../../../src/server/platform/audit/views/access-key-uses.ts';

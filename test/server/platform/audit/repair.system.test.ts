@@ -18,7 +18,7 @@ import { registerAudit } from '../../../../src/cli/audit.ts';
 import { callOperator } from '../../../../src/cli/operator-client.ts';
 import { createSealFile } from '../../../../src/keys/seal/file/file.ts';
 import { configSection, credentialsSection } from '../../../../src/server/operator/accounts/aws-files.ts';
-import { parseEnvelope } from '../../../../src/server/platform/audit/entry.ts';
+import { parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';
 import {
   type BlockMeta,

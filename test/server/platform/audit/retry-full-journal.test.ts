@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { type EncodedEvent, JournalError } from '../../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../../src/server/platform/audit/entry.ts';
+import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { retryWhileFull } from '../../../../src/server/platform/audit/journal/retry-full-journal.ts';
 import { NODE } from './sample.ts';

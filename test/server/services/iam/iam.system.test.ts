@@ -11,7 +11,7 @@ import {
 import { readJournal } from '../../../../src/cli/audit/journal.ts';
 import { callUnchecked } from '../../../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../../../src/server/operator/custody/list-access.ts';
-import { parseBody, parseEnvelope } from '../../../../src/server/platform/audit/entry.ts';
+import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';

@@ -1,7 +1,7 @@
 /** Reducers, and the values that they derive from a run of entries. */
 import type { Json } from '../../../../base/text/json.ts';
 import { isOwnerCopy, type JournalEntry } from '../contract.ts';
-import { ENTRY_LOST, type EntryFacts, entryFacts } from '../entry.ts';
+import { ENTRY_LOST, type EntryFacts, entryFacts } from '../../../../verify/log/entry.ts';
 import type { Edit, KeyRange } from './pages.ts';
 
 /**

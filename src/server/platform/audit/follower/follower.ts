@@ -15,7 +15,7 @@ import type { Json } from '../../../../base/text/json.ts';
 import { retryConflicts } from '../../database/conflict.ts';
 import { StoreError } from '../../database/contract.ts';
 import { type JournalEntry, JournalError, type ReadFilter, type ServerJournal } from '../contract.ts';
-import { type EntryFacts, isOwnEvent, leafHash } from '../entry.ts';
+import { type EntryFacts, isOwnEvent, leafHash } from '../../../../verify/log/entry.ts';
 import { Fold, type Reducer, rangeOf } from './fold.ts';
 import { DamagedPageError, isInRange, type Place } from './pages.ts';
 import { type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';

@@ -4,7 +4,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
 import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
-import { envelopeIncludes, isOwnEvent, parseBody } from '../entry.ts';
+import { envelopeIncludes, isOwnEvent, parseBody } from '../../../../verify/log/entry.ts';
 
 export const ROWS_CHANGED = 'RowsChanged';
 const NAME_FIELD = `"name":"${ROWS_CHANGED}"`;

@@ -13,7 +13,7 @@ import { ignoreConflict } from '../../database/conflict.ts';
 import type { CommitResult, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, JournalEntry, ServerJournal } from '../contract.ts';
-import { isLostEntry } from '../entry.ts';
+import { isLostEntry } from '../../../../verify/log/entry.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 import {
   authenticChanges,

@@ -5,7 +5,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { EncodedEvent } from '../contract.ts';
-import { type EntryFacts, eventId } from '../entry.ts';
+import { type EntryFacts, eventId } from '../../../../verify/log/entry.ts';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
 import { SALT_SIZE } from '../event-buffers.ts';

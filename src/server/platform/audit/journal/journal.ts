@@ -23,7 +23,7 @@ import {
   type ReadFilter,
   type ServerJournal,
 } from '../contract.ts';
-import { isOwnEvent } from '../entry.ts';
+import { isOwnEvent } from '../../../../verify/log/entry.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
 import type { Head } from './format.ts';

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
 import type { AccountRange, AccountStep, JournalEntry, ReadFilter } from '../contract.ts';
-import { entryAccount, entryTime, isLostEntry } from '../entry.ts';
+import { entryAccount, entryTime, isLostEntry } from '../../../../verify/log/entry.ts';
 import { type BlockHeader, blockFacts, decodeBlock, type Head } from './format.ts';
 import type { BlockRow, BlockSource, HeaderRow } from './store.ts';
 

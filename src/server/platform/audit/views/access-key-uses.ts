@@ -2,7 +2,7 @@
  * Derives from the journal when each access key and each role was last used (IAM API reference, "GetAccessKeyLastUsed"
  * and "RoleLastUsed").
  */
-import { parseBody } from '../entry.ts';
+import { parseBody } from '../../../../verify/log/entry.ts';
 import type { Reducer } from '../follower/fold.ts';
 
 export type AccessKeyUse = {

@@ -3,7 +3,7 @@
  * and the last time for one pair, so it outlives the journal's retention.
  */
 import type { JournalEntry } from '../contract.ts';
-import { type Body, type EntryFacts, parseBody } from '../entry.ts';
+import { type Body, type EntryFacts, parseBody } from '../../../../verify/log/entry.ts';
 import type { Put, Reducer } from '../follower/fold.ts';
 import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 

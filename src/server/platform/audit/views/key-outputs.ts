@@ -3,7 +3,7 @@
  * The counts outlive their key, as the data that it handed out does.
  */
 import type { JournalEntry } from '../contract.ts';
-import { type EntryFacts, parseBody } from '../entry.ts';
+import { type EntryFacts, parseBody } from '../../../../verify/log/entry.ts';
 import type { Reducer } from '../follower/fold.ts';
 
 export interface KeyOutputs {

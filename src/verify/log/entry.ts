@@ -1,9 +1,9 @@
 /** Parses the events that event.ts encodes: docs/internals/formats/journal.md, "Envelope" and "Body". */
 import { hash } from 'node:crypto';
-import type { Caller, KeyUse } from '../../../base/aws/call.ts';
-import type { JsonObject } from '../../../base/text/json.ts';
-import type { EncodedEvent, EventFacts, JournalEntry, PolicyDecision } from './contract.ts';
-import { SALT_SIZE } from './event-buffers.ts';
+import type { Caller, KeyUse } from '../../base/aws/call.ts';
+import type { JsonObject } from '../../base/text/json.ts';
+import type { EncodedEvent, EventFacts, JournalEntry, PolicyDecision } from '../../server/platform/audit/contract.ts';
+import { SALT_SIZE } from '../../server/platform/audit/event-buffers.ts';
 
 export interface EnvelopeUse {
   readonly key: string;

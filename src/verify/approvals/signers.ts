@@ -9,10 +9,10 @@ import {
   type Statement,
 } from '../../server/platform/service/custodians/actions.ts';
 import { type Person, quorumInWords, type Rules } from '../../server/platform/service/custodians/rules.ts';
-import { type SignedFile, signedText } from './documents.ts';
+import { type SignedFile, signedText } from './signed-file.ts';
 import { isSamePerson, mayApprove, meetsQuorum, quorumFor, refused } from './quorum.ts';
 
-export { parseSignedFile } from './documents.ts';
+export { parseSignedFile } from './signed-file.ts';
 
 export interface Expectation {
   /** The members of the statement that the server and the call determine. */

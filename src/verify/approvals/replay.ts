@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Checkpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
 import type { SavedReplay } from '../../cli/audit/tenant/saved.ts';
-import { ENTRY_LOST, type ParsedEvent } from '../../server/platform/audit/entry.ts';
+import { ENTRY_LOST, type ParsedEvent } from '../log/entry.ts';
 import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
 import type { ApprovedAction, Review, Signed } from '../../server/platform/service/custodians/actions.ts';
 import type { Rules } from '../../server/platform/service/custodians/rules.ts';
@@ -17,10 +17,10 @@ import {
   isForAccount,
   ORDER_EFFECTS,
 } from './approved-operations.ts';
-import { parseSignedFile, type SignedFile, signedText } from './documents.ts';
+import { parseSignedFile, type SignedFile, signedText } from './signed-file.ts';
 import { parseRules } from './rules-file.ts';
 import { hashOf, RulesHistory } from './rules-history.ts';
-import { verifyFinding, verifyRequest } from './verify.ts';
+import { verifyFinding, verifyRequest } from './signers.ts';
 
 /** This limit bounds the memory that a hostile log can take. */
 const KEPT = 100_000;

@@ -10,7 +10,7 @@ import {
   leafText,
   type ParsedEvent,
   parseEvent,
-} from '../../server/platform/audit/entry.ts';
+} from './entry.ts';
 
 export interface StoredLog {
   readonly readTile: ReadTile;

@@ -2,11 +2,11 @@
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../base/tlog/merkle.ts';
 import type { Saved } from '../../cli/audit/tenant/saved.ts';
-import { type Envelope, leafHash, type ParsedEvent } from '../../server/platform/audit/entry.ts';
+import { type Envelope, leafHash, type ParsedEvent } from '../log/entry.ts';
 import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
-import type { ApprovalCheck } from '../approvals/approvals.ts';
+import type { ApprovalCheck } from '../approvals/replay.ts';
 import { type AccountDigest, isDigest, parseDigest } from '../log/account-digest.ts';
-import { parseEntry } from '../log/verify.ts';
+import { parseEntry } from '../log/whole-log.ts';
 import type { Entry, Head } from './evidence.ts';
 
 /** The summary of a run of entries. Times are in ISO 8601. */
