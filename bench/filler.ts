@@ -3,12 +3,12 @@ import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { historyPath, journalPath, storePath } from '../src/base/files/data-files.ts';
+import { OPERATOR_ACCOUNT } from '../src/base/ids.ts';
 import { HASH_SIZE, rootOf } from '../src/base/tlog/merkle.ts';
 import { blankTile, TILE_WIDTH, TreeEdge } from '../src/base/tlog/tiles.ts';
 import { BUNDLE_LEAVES, encodeBundle } from '../src/server/log/tree/bundle.ts';
 import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
 import { readRecord } from '../src/server/log/tree/stored-tree.ts';
-import { leafHash } from '../src/verify/log/entry.ts';
 import { createEncoder } from '../src/server/platform/audit/event.ts';
 import { Snapshots } from '../src/server/platform/audit/follower/snapshots.ts';
 import { createHead, extendLog, readHead } from '../src/server/platform/audit/journal/head.ts';
@@ -25,8 +25,8 @@ import { engineAuthenticator } from '../src/server/platform/database/engine-auth
 import { openRows } from '../src/server/platform/database/rows.ts';
 import type { Rows } from '../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
-import { OPERATOR_ACCOUNT } from '../src/server/platform/service/operator/operation.ts';
 import { readState } from '../src/server/seal/domain-keys/state-row.ts';
+import { leafHash } from '../src/verify/log/entry.ts';
 import { startEngines } from '../test/support/engines.ts';
 
 const PREFIX = 'filler';

@@ -119,3 +119,6 @@ export const parseServicePrincipal = (name: string): string | undefined =>
 
 /** Whether a principal in a policy is the unique id of a user, a role or a role session. */
 export const isUniqueId = (name: string): boolean => /^(?:AIDA|AROA)/.test(name);
+
+/** The account under which the journal lists what operators do. No tenant can have it. */
+export const OPERATOR_ACCOUNT = '999999999999' as AccountId;

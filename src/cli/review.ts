@@ -1,11 +1,7 @@
 import { type Command, Option } from 'commander';
 import { isoTime } from '../base/aws/operator-shapes.ts';
-import {
-  type ApprovedAction,
-  isReviewOverdue,
-  needsReview,
-  type Review,
-} from '../server/platform/service/custodians/actions.ts';
+import { isReviewOverdue, needsReview } from '../server/platform/service/custodians/actions.ts';
+import type { ApprovedAction, Review } from '../verify/approvals/actions.ts';
 import type { SignedFile } from '../verify/approvals/signed-file.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';

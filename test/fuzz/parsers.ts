@@ -42,6 +42,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'keys/hsm/files/',
     'server/platform/audit/',
     'verify/log/account-digest.ts',
+    'verify/log/entry.ts',
     'server/platform/database/row-content.ts',
     'server/seal/domain-keys/state-row.ts',
     'server/services/s3/envelope/',

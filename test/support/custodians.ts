@@ -1,12 +1,7 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
 import { createPrivateKey, createPublicKey, hash, type KeyObject, sign } from 'node:crypto';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
-import {
-  coveredActions,
-  type Person,
-  type Role,
-  type Rules,
-} from '../../src/server/platform/service/custodians/rules.ts';
+import { coveredActions, type Person, type Role, type Rules } from '../../src/verify/approvals/rules.ts';
 import { type SignedFile, signedText } from '../../src/verify/approvals/signed-file.ts';
 
 /** A key depends only on the name, so that tests can sign for the custodians of the fixtures. */

@@ -1,12 +1,12 @@
 /** A journal in a folder, without a server or a leader. */
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import type { EncodedEvent, ReadFilter } from '../../src/server/platform/audit/contract.ts';
-import { entryTime } from '../../src/verify/log/entry.ts';
 import { createEncoder } from '../../src/server/platform/audit/event.ts';
 import { BlockJournal } from '../../src/server/platform/audit/journal/journal.ts';
 import { openLocalStore } from '../../src/server/platform/audit/journal/local/store.ts';
 import type { JournalStore } from '../../src/server/platform/audit/journal/store.ts';
 import type { LogAuthenticator } from '../../src/server/platform/database/rows-contract.ts';
+import { entryTime } from '../../src/verify/log/entry.ts';
 import { HmacAuthenticator } from '../server/platform/database/hmac-authenticator.ts';
 
 type Database = Parameters<typeof openLocalStore>[1];

@@ -6,7 +6,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { assertDefined, parseRegion } from '../../src/base/ids.ts';
+import { assertDefined, OPERATOR_ACCOUNT, parseRegion } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Declared } from '../../src/server/custody/declarations.ts';
@@ -32,7 +32,6 @@ import { openSqliteStore } from '../../src/server/platform/database/sqlite/store
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { type JobHandler, JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
 import type { OperatorOperation } from '../../src/server/platform/service/operator/operation.ts';
-import { OPERATOR_ACCOUNT } from '../../src/server/platform/service/operator/operation.ts';
 import type { EventParts } from '../../src/server/platform/service/server-event.ts';
 import { startEngines, type TestEngines } from './engines.ts';
 import { openJournal } from './journal.ts';

@@ -5,13 +5,13 @@ import { canonicalJson } from '../../src/base/text/canonical-json.ts';
 import { type Checkpoint, checkpointText } from '../../src/base/tlog/checkpoint.ts';
 import { signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
-import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
-import { leafHash } from '../../src/verify/log/entry.ts';
-import type { Statement } from '../../src/server/platform/service/custodians/actions.ts';
-import type { Rules } from '../../src/server/platform/service/custodians/rules.ts';
+import type { Statement } from '../../src/verify/approvals/actions.ts';
+import type { Rules } from '../../src/verify/approvals/rules.ts';
 import { digestHash, type Expiry } from '../../src/verify/log/account-digest.ts';
+import { leafHash } from '../../src/verify/log/entry.ts';
 import { checkLog, type Expected } from '../../src/verify/tenant/check.ts';
 import type { Entry } from '../../src/verify/tenant/evidence.ts';
+import type { Saved } from '../../src/verify/tenant/saved-state.ts';
 import { person, signedBy, testRules } from '../support/custodians.ts';
 
 export const [SERVER, LOG] = [randomUUID(), randomUUID()];

@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TlogError } from '../../src/base/tlog/merkle.ts';
+import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
-import { type Entry, type Head, readEvidence } from '../../src/verify/tenant/evidence.ts';
+import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
 import { approvalBy, checkRecords, ForgedLog, firstRules, type Tamper } from './forged-log.ts';
 
 type Change = readonly [description: string, value: unknown];

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { parseCheckpoint, statementMessage } from '../../src/base/tlog/checkpoint.ts';
 import { TlogError } from '../../src/base/tlog/merkle.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
+import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
 import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/server/custody/report/checkpoint.ts';
 import { unpackReport } from '../../src/server/custody/report/packed.ts';
@@ -19,7 +20,7 @@ import {
   verifySignedReport,
 } from '../../src/server/custody/report/signed.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
-import { type Entry, type Head, readEvidence } from '../../src/verify/tenant/evidence.ts';
+import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
 import { signedBy } from '../support/custodians.ts';
 import {
   approvalBy,

@@ -11,11 +11,11 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { verifierKey } from '../../src/base/tlog/note.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
-import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
 import { checkLog, UnacceptedLoss } from '../../src/verify/tenant/check.ts';
+import type { Saved } from '../../src/verify/tenant/saved-state.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import {

@@ -6,8 +6,8 @@ import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
 import { listSegments, readSegments } from '../../server/convert/segments/read-segments.ts';
 import type { JournalPage, JournalQuery } from '../../server/log/operations/read-journal.ts';
 import { type JournalEntry, JournalError } from '../../server/platform/audit/contract.ts';
-import { eventId } from '../../verify/log/entry.ts';
 import { JournalFiles, type ReadOptions } from '../../server/platform/audit/journal/read-files.ts';
+import { eventId } from '../../verify/log/entry.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 

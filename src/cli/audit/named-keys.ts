@@ -8,12 +8,7 @@ import { parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../server/custody/subject-name.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
-import {
-  type Envelope,
-  envelopeIncludes,
-  parseBody,
-  parseEnvelope,
-} from '../../verify/log/entry.ts';
+import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readJournal } from './journal.ts';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
+import { parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { writePrivateFile } from '../user-state.ts';
 
@@ -43,15 +43,3 @@ export function keyOption(type: VerifierKey['type'], text: string): VerifierKey 
     );
   }
 }
-
-/** Returns when each witness cosigned. Throws TlogError unless all of them have. */
-export const checkWitnesses = (note: Note, witnesses: readonly VerifierKey[]) =>
-  witnesses.map((witness) => {
-    const found = findCosignature(note, witness);
-    if (found === undefined)
-      throw new TlogError(
-        'mismatch',
-        `${witness.name} has not cosigned the checkpoint. Ask its owner whether it was down, does not know this log, or refused a log that was put back`,
-      );
-    return { Name: witness.name, Cosigned: new Date(found.time).toISOString() };
-  });

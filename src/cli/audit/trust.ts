@@ -1,7 +1,8 @@
 /** The keys that a user trusts when verifying a log or a report. */
+
 import type { Command } from 'commander';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { VerifierKey } from '../../base/tlog/note.ts';
+import type { Trust } from '../../verify/log/trust.ts';
 import { Failure } from '../failure.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 
@@ -11,11 +12,6 @@ export const UNPINNED =
 export interface TrustOptions {
   readonly key?: string;
   readonly witness?: readonly string[];
-}
-
-export interface Trust {
-  readonly key: VerifierKey | undefined;
-  readonly witnesses: readonly VerifierKey[];
 }
 
 export const addTrustOptions = (command: Command): Command =>

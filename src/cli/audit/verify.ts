@@ -9,11 +9,11 @@ import { TileTree } from '../../base/tlog/tiles.ts';
 import { HistoryFile } from '../../server/log/history/history-file.ts';
 import { requireExtendsSeen } from '../../server/log/tree/stored-tree.ts';
 import { JournalError } from '../../server/platform/audit/contract.ts';
-import { isOwnEvent, parseBody } from '../../verify/log/entry.ts';
-import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
 import { headOf } from '../../server/platform/audit/tree-rows.ts';
 import { RowError } from '../../server/platform/database/rows-contract.ts';
+import { isOwnEvent, JOURNAL_GAP, parseBody } from '../../verify/log/entry.ts';
 import { parseEntry, verifyEntries } from '../../verify/log/whole-log.ts';
+import { requireCosignatures } from '../../verify/log/witnesses.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -21,7 +21,7 @@ import { print, printFacts, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
-import { checkWitnesses, EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
+import { EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
 import type { TenantVerifyOptions } from './tenant/verify.ts';
 import { addTrustOptions, parseTrust } from './trust.ts';
@@ -159,7 +159,7 @@ async function verifyLog(
   const seen = heads?.[checkpoint.origin];
   if (seen !== undefined && log.record !== undefined)
     await requireExtendsSeen(await TileTree.open(headOf(log.record), first, log.readTile), seen);
-  const Witnesses = checkWitnesses(checkpoint.note, witnesses);
+  const Witnesses = requireCosignatures(checkpoint.note, witnesses);
   if (isNewlyAccepted)
     printNotice(
       `WARNING: At ${accepted.at(-1)} rows that contradicted the audit log were accepted. Revoked access may work again.`,

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
-import { dateProblem } from '../../server/platform/service/custodians/actions.ts';
+import { dateProblem } from '../../verify/approvals/actions.ts';
 import { type SignedFile, signedText } from '../../verify/approvals/signed-file.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';

@@ -5,7 +5,7 @@ import { checkpointAge } from '../../server/custody/report/checkpoint.ts';
 import { withDistinctAliases } from '../../server/custody/report/overview.ts';
 import { packReport } from '../../server/custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../server/custody/report/signed.ts';
-import { checkWitnesses } from '../audit/saved-checkpoint.ts';
+import { requireCosignatures } from '../../verify/log/witnesses.ts';
 import { addTrustOptions, failCheck, parseTrust, type TrustOptions, UNPINNED } from '../audit/trust.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { reportText } from './text.ts';
@@ -32,7 +32,7 @@ async function verify(file: string, options: Options): Promise<void> {
   const signed = parseSignedReport(await readFile(file, 'utf8'));
   const key = trust.key ?? parseVerifierKey('log', signed.key);
   const { scope, pages } = verifySignedReport(signed.pages, key);
-  const cosigned = pages.map(({ checkpoint }) => checkWitnesses(checkpoint.note, trust.witnesses));
+  const cosigned = pages.map(({ checkpoint }) => requireCosignatures(checkpoint.note, trust.witnesses));
   const report = mergePages(pages.map((page) => page.report));
   if (options.json) return printJson(packReport(report), 0);
   if (options.show)

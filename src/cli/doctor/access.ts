@@ -7,7 +7,7 @@ import { listIfExists } from '../../base/files/missing-files.ts';
 import { Validity } from '../../base/files/trust/validity.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
-import { dateProblem } from '../../server/platform/service/custodians/actions.ts';
+import { dateProblem } from '../../verify/approvals/actions.ts';
 import { parseSignedFile } from '../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { filesBeside } from '../init/layout.ts';

@@ -6,7 +6,7 @@ import { SLOT_HOLDERS } from '../../custody/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/seal-steps.ts';
 import { authorityKeyPath } from '../../server/operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import { REQUEST_DAYS } from '../../server/platform/service/custodians/actions.ts';
+import { REQUEST_DAYS } from '../../verify/approvals/actions.ts';
 import { findDataBeside } from '../doctor/data.ts';
 import { print, printTable, quoteForShell } from '../output.ts';
 import { findSettingsFile } from '../settings-file.ts';

@@ -5,7 +5,7 @@ import { PARTITION } from '../../base/ids.ts';
 import type { Log } from '../../base/log.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import type { ServerJournal } from '../platform/audit/contract.ts';
-import { entryFacts } from '../../verify/log/entry.ts';
+import { entryFacts } from '../platform/audit/entry-facts.ts';
 import { Fold } from '../platform/audit/follower/fold.ts';
 import { Snapshots } from '../platform/audit/follower/snapshots.ts';
 import { type AccessKeyUse, accessKeyUses } from '../platform/audit/views/access-key-uses.ts';

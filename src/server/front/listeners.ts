@@ -1,7 +1,7 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
 
 import type { Region } from '../../base/ids.ts';
-import { HOME_REGION } from '../../base/ids.ts';
+import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import type { EnsureAccount } from '../operator/accounts/ensure-account.ts';
 import { ensureAccount } from '../operator/accounts/ensure-account.ts';
@@ -23,7 +23,6 @@ import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
-import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { lockholmService } from '../services/lockholm/index.ts';
 import { xksService } from '../services/xks/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';

@@ -16,7 +16,7 @@ import { journalPath, nodePath, storePath } from '../../base/files/data-files.ts
 import { DataFolderError } from '../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
-import { assertDefined, HOME_REGION } from '../../base/ids.ts';
+import { assertDefined, HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { NodeCommits } from '../backup/nodes/node-commits.ts';
 import { replaceData } from '../backup/recover/replace-data.ts';
 import { CommitTracker } from '../backup/write/commit-tracker.ts';
@@ -34,7 +34,6 @@ import { openAudit } from '../platform/audit/open-audit.ts';
 import { fenceCommits, Leadership } from '../platform/database/leader.ts';
 import { liveNodes } from '../platform/database/nodes.ts';
 import { openSqliteStore } from '../platform/database/sqlite/store.ts';
-import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { requireStateOfJournal } from '../seal/domain-keys/state-row.ts';
 import { endedSeal, fenceSeal } from '../seal/fence.ts';
 import type { StartContext } from '../settings/start-context.ts';

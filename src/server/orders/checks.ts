@@ -3,9 +3,10 @@
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
 import { accessDenied, validationError } from '../../base/errors.ts';
+import type { Rules } from '../../verify/approvals/rules.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
-import { getRules, type Rules } from '../platform/service/custodians/rules.ts';
+import { getRules } from '../platform/service/custodians/rules.ts';
 import type { ArchiveName } from './archive-store.ts';
 import { archiveName, orderTable, requireOrder } from './records.ts';
 

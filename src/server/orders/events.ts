@@ -1,11 +1,11 @@
 /** The journal entries of an order, whose principal is `order:<id>`. */
 
 import type { Caller } from '../../base/aws/call.ts';
+import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import type { EncodedEvent, EventFacts } from '../platform/audit/contract.ts';
 import { lockholmEvent } from '../platform/audit/lockholm-event.ts';
 import type { RowsChange } from '../platform/database/rows-contract.ts';
-import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { commitWithEvent } from '../platform/service/server-event.ts';
 import type { OrderParts } from './parts.ts';
 import type { Order } from './records.ts';

@@ -1,7 +1,7 @@
 /** The type of the parsed settings. table.ts defines their names, sources and defaults. */
 
 import type { Level } from '../../base/log.ts';
-import type { Witness } from '../platform/audit/log-tree.ts';
+import type { Witness } from '../../verify/log/witnesses.ts';
 import type { ServiceSettings } from '../platform/service/platform.ts';
 import type { DeclaredFact } from './facts.ts';
 import type { ListenAddress } from './parsers.ts';

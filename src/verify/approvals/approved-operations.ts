@@ -1,8 +1,9 @@
 /** The entries of a log that need an approval once the server has custodians: docs/internals/formats/approvals.md, "Replay". */
+
+import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { ParsedEvent } from '../log/entry.ts';
-import type { Statement } from '../../server/platform/service/custodians/actions.ts';
-import type { CoveredAction } from '../../server/platform/service/custodians/rules.ts';
-import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';
+import type { Statement } from './actions.ts';
+import type { CoveredAction } from './rules.ts';
 
 /** Each operation has the entry of the rules that applies. One that the server drops MUST stay, because logs keep it. */
 export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([

@@ -6,7 +6,7 @@ import {
   type Person,
   type Quorum,
   type Rules,
-} from '../../server/platform/service/custodians/rules.ts';
+} from './rules.ts';
 
 export const refused = (reason: string): ServiceError => new ServiceError('ApprovalRefusedException', reason);
 

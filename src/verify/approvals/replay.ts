@@ -2,14 +2,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { findSshSigner } from '../../base/crypto/ssh-signature.ts';
 import { messageOf } from '../../base/errors.ts';
+import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { Checkpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { SavedReplay } from '../../cli/audit/tenant/saved.ts';
-import { ENTRY_LOST, type ParsedEvent } from '../log/entry.ts';
-import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
-import type { ApprovedAction, Review, Signed } from '../../server/platform/service/custodians/actions.ts';
-import type { Rules } from '../../server/platform/service/custodians/rules.ts';
-import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';
+import { ENTRY_LOST, JOURNAL_GAP, type ParsedEvent } from '../log/entry.ts';
+import type { ApprovedAction, Review, Signed } from './actions.ts';
 import {
   ALWAYS_APPROVED,
   APPROVED_OPERATIONS,
@@ -17,9 +14,11 @@ import {
   isForAccount,
   ORDER_EFFECTS,
 } from './approved-operations.ts';
-import { parseSignedFile, type SignedFile, signedText } from './signed-file.ts';
+import type { Rules } from './rules.ts';
 import { parseRules } from './rules-file.ts';
 import { hashOf, RulesHistory } from './rules-history.ts';
+import type { SavedReplay } from './saved-replay.ts';
+import { parseSignedFile, type SignedFile, signedText } from './signed-file.ts';
 import { verifyFinding, verifyRequest } from './signers.ts';
 
 /** This limit bounds the memory that a hostile log can take. */

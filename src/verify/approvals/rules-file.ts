@@ -3,17 +3,10 @@
 import Type from 'typebox';
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { messageOf, validationError } from '../../base/errors.ts';
-import { checkWitnesses } from '../../server/platform/audit/log-tree.ts';
-import {
-  approvingRoles,
-  coveredActions,
-  type Person,
-  type Quorum,
-  type Rules,
-  roles,
-} from '../../server/platform/service/custodians/rules.ts';
-import { closed, parseDocument } from './signed-file.ts';
+import { checkWitnesses } from '../log/witnesses.ts';
 import { meetsQuorum } from './quorum.ts';
+import { approvingRoles, coveredActions, type Person, type Quorum, type Rules, roles } from './rules.ts';
+import { closed, parseDocument } from './signed-file.ts';
 
 /** The signatures of all must fit into one event. */
 const MAX_PEOPLE = 24;

@@ -13,7 +13,7 @@ import { DAY_MS } from '../../base/clock.ts';
 import { messageOf } from '../../base/errors.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { Rules } from '../../server/platform/service/custodians/rules.ts';
+import type { Rules } from './rules.ts';
 import { parseRules } from './rules-file.ts';
 
 export const hashOf = (value: object): string => hash('sha256', canonicalJson(value));

@@ -5,8 +5,8 @@ import { validationError } from '../../base/errors.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { parseAs, SchemaError } from '../../base/text/schema.ts';
-import type { Review, Statement } from '../../server/platform/service/custodians/actions.ts';
-import { type CoveredAction, coveredActions } from '../../server/platform/service/custodians/rules.ts';
+import type { Review, Statement } from './actions.ts';
+import { type CoveredAction, coveredActions } from './rules.ts';
 
 /** A request. With a `finding`, it is the review of the action that the statement requested. */
 export interface SignedFile {

@@ -2,17 +2,10 @@
 
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
-import {
-  type ApprovedAction,
-  dateProblem,
-  type Signed,
-  type Statement,
-} from '../../server/platform/service/custodians/actions.ts';
-import { type Person, quorumInWords, type Rules } from '../../server/platform/service/custodians/rules.ts';
-import { type SignedFile, signedText } from './signed-file.ts';
+import { type ApprovedAction, dateProblem, type Signed, type Statement } from './actions.ts';
 import { isSamePerson, mayApprove, meetsQuorum, quorumFor, refused } from './quorum.ts';
-
-export { parseSignedFile } from './signed-file.ts';
+import { type Person, quorumInWords, type Rules } from './rules.ts';
+import { type SignedFile, signedText } from './signed-file.ts';
 
 export interface Expectation {
   /** The members of the statement that the server and the call determine. */

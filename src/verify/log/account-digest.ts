@@ -1,9 +1,9 @@
 /** The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md, "Digests". */
+
 import { createHash } from 'node:crypto';
 import { accountInArn } from '../../base/ids.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { EncodedEvent } from '../../server/platform/audit/contract.ts';
-import { envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from './entry.ts';
+import { type EntryBytes, envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from './entry.ts';
 
 export const ACCOUNT_DIGEST = 'AccountDigest';
 
@@ -35,7 +35,7 @@ export type JournalState = {
 /** The last removal by retention: at `time` (ISO 8601), the entries before `first` were older than `days`. */
 export type Expiry = { readonly first: number; readonly days: number; readonly time: string };
 
-type WithEnvelope = Pick<EncodedEvent, 'envelope'>;
+type WithEnvelope = Pick<EntryBytes, 'envelope'>;
 
 export const isDigest = (entry: WithEnvelope): boolean =>
   isOwnEvent(entry) && envelopeIncludes(entry, `"name":"${ACCOUNT_DIGEST}"`);
@@ -62,7 +62,7 @@ export function digestHash(leaves: Iterable<Uint8Array>): string {
 }
 
 /** Parses the body of a digest. The caller MUST have compared it with the hash in its envelope. Throws TlogError. */
-export function parseDigest(entry: Pick<EncodedEvent, 'body'>): AccountDigest {
+export function parseDigest(entry: Pick<EntryBytes, 'body'>): AccountDigest {
   const malformed = new TlogError('malformed', 'the body of a digest is erased or malformed');
   let data: Readonly<Record<string, unknown>>;
   try {

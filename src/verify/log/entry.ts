@@ -1,9 +1,26 @@
-/** Parses the events that event.ts encodes: docs/internals/formats/journal.md, "Envelope" and "Body". */
+/** The form of an entry of the audit log: docs/internals/formats/journal.md, "Envelope" and "Body". */
 import { hash } from 'node:crypto';
-import type { Caller, KeyUse } from '../../base/aws/call.ts';
+import type { Refusal } from '../../base/aws/call.ts';
 import type { JsonObject } from '../../base/text/json.ts';
-import type { EncodedEvent, EventFacts, JournalEntry, PolicyDecision } from '../../server/platform/audit/contract.ts';
-import { SALT_SIZE } from '../../server/platform/audit/event-buffers.ts';
+
+/** The number of random bytes before the JSON of a body. */
+export const SALT_SIZE = 16;
+
+export interface EntryBytes {
+  readonly envelope: Uint8Array;
+  /** The salt and the JSON. It is empty if the body was erased. */
+  readonly body: Uint8Array;
+}
+
+export interface IndexedEntry extends EntryBytes {
+  /** The position in the log, which is also that of the entry's leaf in the tree. */
+  readonly index: number;
+}
+
+export type EventType = 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
+
+/** The statements that allowed a call, or why it was refused. */
+export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
 
 export interface EnvelopeUse {
   readonly key: string;
@@ -29,7 +46,7 @@ export interface Envelope {
   readonly shared?: string;
   readonly source: string;
   readonly time: string;
-  readonly type: EventFacts['type'];
+  readonly type: EventType;
   readonly uses: readonly EnvelopeUse[];
   readonly v: number;
 }
@@ -74,7 +91,7 @@ export interface ParsedEvent {
   readonly body: Body | undefined;
 }
 
-export const parseEvent = (event: Pick<EncodedEvent, 'envelope' | 'body'>): ParsedEvent => ({
+export const parseEvent = (event: EntryBytes): ParsedEvent => ({
   envelope: parseEnvelope(event),
   body: parseBody(event),
 });
@@ -118,71 +135,23 @@ const OWN_WORD = Buffer.from('LockholmEvent');
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
   envelopeIncludes(event, OWN_WORD) && envelopeIncludes(event, OWN_TYPE);
 
+/** Calls of some time may be missing from the journal, because the database has lost them. */
+export const JOURNAL_GAP = 'JournalGap';
+
 export const ENTRY_LOST = 'EntryLost';
 const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
 /** Whether a repair has put this entry in the place of a damaged one. */
 export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
   isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
 
-/** The facts of an entry that subscribers of the journal use. */
-export type EntryFacts = Pick<
-  EventFacts,
-  | 'id'
-  | 'requestId'
-  | 'time'
-  | 'type'
-  | 'source'
-  | 'name'
-  | 'account'
-  | 'shared'
-  | 'errorCode'
-  | 'uses'
-  | 'resources'
-  | 'additionalEventData'
-  | 'region'
-  | 'readOnly'
-> & {
-  /** Set only for an entry that was just appended. */
-  readonly caller?: Caller;
-  /** Set only for an entry that was read from storage. */
-  readonly node?: string;
-  /** These two replace `caller` for an entry that was read from disk. */
-  readonly accessKeyId?: string;
-  readonly principalId?: string;
-};
-
-/** Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed. */
-export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EntryFacts })): EntryFacts {
-  if ('facts' in entry && entry.facts !== undefined) return entry.facts;
-  const envelope = parseEnvelope(entry);
-  // Only Lockholm's own events have facts in their bodies.
-  const needsBody = envelope.inBody !== undefined || envelope.type === 'LockholmEvent';
-  const body = needsBody ? parseBody(entry) : undefined;
-  return {
-    id: envelope.id,
-    requestId: envelope.requestId,
-    time: Date.parse(envelope.time),
-    type: envelope.type,
-    source: envelope.source,
-    account: envelope.account,
-    shared: envelope.shared,
-    name: body?.eventName ?? envelope.name,
-    errorCode: envelope.errorCode,
-    uses: (body?.uses ?? envelope.uses).map(keyUse),
-    resources: body?.resources ?? envelope.resources,
-    additionalEventData: body?.additionalEventData ?? null,
-    region: envelope.region,
-    readOnly: envelope.readOnly,
-    node: envelope.node,
-    ...callerIn(entry),
-  };
-}
-
 /** The keys of a body are sorted and quotes in values are escaped, so the last match is the caller's identity. */
 const ACCESS_KEY_FIELD = Buffer.from('"userIdentity":{"accessKeyId":"');
 const PRINCIPAL_FIELD = Buffer.from('"principalId":"');
 /** Extracts the caller's ids without parsing the body, because startup reads many entries. */
-function callerIn({ body }: { readonly body: Uint8Array }): Pick<EntryFacts, 'accessKeyId' | 'principalId'> {
+export function callerIn({ body }: { readonly body: Uint8Array }): {
+  accessKeyId?: string;
+  principalId?: string;
+} {
   const bytes = view(body);
   const at = bytes.lastIndexOf(ACCESS_KEY_FIELD);
   if (at === -1) return {};
@@ -192,10 +161,3 @@ function callerIn({ body }: { readonly body: Uint8Array }): Pick<EntryFacts, 'ac
     principalId: textAt(bytes.indexOf(PRINCIPAL_FIELD, at) + PRINCIPAL_FIELD.length),
   };
 }
-
-const keyUse = (use: EnvelopeUse): KeyUse => ({
-  keyArn: use.key,
-  materialId: use.material,
-  session: use.session,
-  counter: use.n,
-});

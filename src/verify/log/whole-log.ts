@@ -1,11 +1,13 @@
 /** Compares a whole journal with its tree, in constant memory. */
+
 import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError } from '../../base/tlog/merkle.ts';
 import { type ReadTile, TILE_WIDTH, type TileTree } from '../../base/tlog/tiles.ts';
-import type { JournalEntry } from '../../server/platform/audit/contract.ts';
 import {
+  type EntryBytes,
   entryTime,
   envelopeIncludes,
+  type IndexedEntry,
   isLostEntry,
   leafText,
   type ParsedEvent,
@@ -15,7 +17,7 @@ import {
 export interface StoredLog {
   readonly readTile: ReadTile;
   /** Yields the entries from an index on, or from the oldest that there is. */
-  read(from: number): AsyncIterable<JournalEntry>;
+  read(from: number): AsyncIterable<IndexedEntry>;
   /** Returns the index before which retention has removed the entries. */
   firstRetained(): Promise<number>;
 }
@@ -34,20 +36,20 @@ export interface VerifiedEntries {
 }
 
 /**
- * Checks every tile, and every entry from `first` on. Rejects with TlogError or JournalError, which name the first that
- * is wrong. `progress` is called with an index, and `onEntry` with each entry that is intact.
+ * Checks every tile, and every entry from `first` on. Rejects with TlogError, which names the first that is
+ * wrong, or with the error of a read. `progress` is called with an index, and `onEntry` with each intact entry.
  */
 export async function verifyEntries(
   tree: TileTree,
   first: number,
   log: StoredLog,
   progress: (index: number) => void,
-  onEntry: (entry: JournalEntry) => void,
+  onEntry: (entry: IndexedEntry) => void,
 ): Promise<VerifiedEntries> {
   const counts = { checked: 0, removed: 0, erasedBodies: 0, lost: 0, later: 0 };
   let next = first;
   let tile: { index: number; hashes: Buffer } = { index: -1, hashes: Buffer.alloc(0) };
-  let [oldest, newest]: (JournalEntry | undefined)[] = [];
+  let [oldest, newest]: (IndexedEntry | undefined)[] = [];
   const loadTile = async (index: number) => {
     tile = { index, hashes: await tree.tile(0, index) };
     progress(index * TILE_WIDTH);
@@ -87,7 +89,7 @@ export async function verifyEntries(
 /** Parses an entry that is not trusted, and names it for messages. Throws TlogError. */
 export function parseEntry(
   index: number,
-  bytes: Pick<JournalEntry, 'envelope' | 'body'>,
+  bytes: EntryBytes,
 ): { readonly event: ParsedEvent; readonly name: string } {
   try {
     const event = parseEvent(bytes);
@@ -100,13 +102,13 @@ export function parseEntry(
   throw new TlogError('malformed', `entry ${index} is malformed`);
 }
 
-function checkLeaf({ index, envelope }: JournalEntry, hashes: Buffer): void {
+function checkLeaf({ index, envelope }: IndexedEntry, hashes: Buffer): void {
   const at = (index % TILE_WIDTH) * HASH_SIZE;
   if (hashes.toString('latin1', at, at + HASH_SIZE) !== leafText(envelope))
     throw new TlogError('mismatch', `entry ${index} is not the one that the checkpoint covers`);
 }
 
-function checkBody(entry: JournalEntry): void {
+function checkBody(entry: IndexedEntry): void {
   if (entry.body.length > 0 && !envelopeIncludes(entry, `"body":"${hash('sha256', entry.body, 'hex')}"`))
     throw new TlogError('mismatch', `the body of entry ${entry.index} does not match its envelope`);
 }

@@ -3,15 +3,14 @@ import { isObject } from '../../base/text/json.ts';
 import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError, verifyConsistency, verifyInclusion } from '../../base/tlog/merkle.ts';
 import { parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
-import { checkWitnesses } from '../../cli/audit/saved-checkpoint.ts';
-import type { Saved } from '../../cli/audit/tenant/saved.ts';
-import type { Trust } from '../../cli/audit/trust.ts';
-import { Failure } from '../../cli/failure.ts';
-import type { ParsedEvent } from '../log/entry.ts';
 import { ApprovalCheck } from '../approvals/replay.ts';
 import type { Expiry, JournalState } from '../log/account-digest.ts';
+import type { ParsedEvent } from '../log/entry.ts';
+import type { Trust } from '../log/trust.ts';
+import { requireCosignatures } from '../log/witnesses.ts';
 import { beginOf, DigestChain, type Tally } from './digest-chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import type { Saved } from './saved-state.ts';
 
 export interface Expected extends Trust {
   readonly saved: Saved | undefined;
@@ -42,10 +41,13 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
 /** Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant decides. */
 export class UnacceptedLoss extends TlogError {}
 
+/** The evidence was collected for another saved state, or for none. That says nothing against the server. */
+export class MissingProof extends Error {}
+
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
 const decode = (proof: readonly string[]) => proof.map((hash) => Buffer.from(hash, 'base64'));
 
-/** Rejects with TlogError at the first thing that is wrong. */
+/** Rejects with TlogError at the first thing that is wrong, or with MissingProof. */
 export async function checkLog(evidence: Evidence, expected: Expected): Promise<Verified> {
   const records = evidence[Symbol.asyncIterator]();
   const head = parseRecord(schemas.head, (await records.next()).value, 'the first record');
@@ -54,7 +56,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   const saved = loss === undefined ? expected.saved : undefined;
   const extended = saved && requireExtends(head, checkpoint, openCheckpoint(saved.note, key));
   // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
-  checkWitnesses(checkpoint.note, expected.witnesses);
+  requireCosignatures(checkpoint.note, expected.witnesses);
 
   const approvals = new ApprovalCheck(checkpoint, [head.Rules ?? [], head.EarlierRules ?? []].flat());
   const chain = new DigestChain(head, saved, approvals, expected.accessKeyId);
@@ -112,9 +114,7 @@ function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): nu
       `the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`,
     );
   if (old.size < checkpoint.size && old.size !== head.OldSize)
-    throw new Failure(
-      'The export has no proof for the saved checkpoint. Export again, with the same --state.',
-    );
+    throw new MissingProof('the evidence has no proof for the saved checkpoint');
   try {
     verifyConsistency(old, checkpoint, old.size === checkpoint.size ? [] : decode(head.Consistency));
   } catch (error) {

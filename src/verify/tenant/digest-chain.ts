@@ -1,13 +1,12 @@
 /** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { Saved } from '../../cli/audit/tenant/saved.ts';
-import { type Envelope, leafHash, type ParsedEvent } from '../log/entry.ts';
-import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
 import type { ApprovalCheck } from '../approvals/replay.ts';
 import { type AccountDigest, isDigest, parseDigest } from '../log/account-digest.ts';
+import { type Envelope, JOURNAL_GAP, leafHash, type ParsedEvent } from '../log/entry.ts';
 import { parseEntry } from '../log/whole-log.ts';
 import type { Entry, Head } from './evidence.ts';
+import type { Saved } from './saved-state.ts';
 
 /** The summary of a run of entries. Times are in ISO 8601. */
 export interface Tally {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { OPERATOR_ACCOUNT } from '../../../src/base/ids.ts';
 import { describeLaterCalls, toLaterCall } from '../../../src/server/backup/restore/later-calls.ts';
 import type { EventFacts } from '../../../src/server/platform/audit/contract.ts';
-import { OPERATOR_ACCOUNT } from '../../../src/server/platform/service/operator/operation.ts';
 import { caller, event } from '../platform/audit/sample.ts';
 
 test('undone revocations are listed with their targets and parameters, and uploads are only counted', async () => {

@@ -12,8 +12,8 @@ import {
   type JournalConversion,
 } from '../../../src/server/convert/journal.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
-import { leafHash } from '../../../src/verify/log/entry.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
+import { leafHash } from '../../../src/verify/log/entry.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
 import { collect, event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';

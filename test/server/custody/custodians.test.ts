@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { RULES_ROW, type Rules, rulesTable } from '../../../src/server/platform/service/custodians/rules.ts';
+import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/custodians/rules.ts';
+import type { Rules } from '../../../src/verify/approvals/rules.ts';
 import { startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { backupAt, commandOnly, declare, type Given, HOST, reporterOf, withCredential } from './collected.ts';

@@ -10,7 +10,6 @@ import { HistoryFile } from '../../../src/server/log/history/history-file.ts';
 import { beginNewLog } from '../../../src/server/log/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log/tree/bundle.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
-import { entryAccount, leafHash } from '../../../src/verify/log/entry.ts';
 import {
   chainsTable,
   TREE_ROW,
@@ -22,6 +21,7 @@ import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { Leadership } from '../../../src/server/platform/database/leader.ts';
 import { settingTable } from '../../../src/server/platform/database/table.ts';
 import { digestHash, isDigest, isDigested, parseDigest } from '../../../src/verify/log/account-digest.ts';
+import { entryAccount, leafHash } from '../../../src/verify/log/entry.ts';
 import { testRules } from '../../support/custodians.ts';
 import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
 import { engines, folder, setUp } from './tree-site.ts';

@@ -18,12 +18,13 @@ import { readRecord, StoredTree } from '../../../src/server/log/tree/stored-tree
 import { Tiles } from '../../../src/server/log/tree/tiles.ts';
 import { ServerTree } from '../../../src/server/log/tree/tree.ts';
 import { type EncodedEvent, JournalError } from '../../../src/server/platform/audit/contract.ts';
-import { entryFacts, leafHash } from '../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../src/server/platform/audit/entry-facts.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { chainsTable, tileTable, treeTable } from '../../../src/server/platform/audit/tree-rows.ts';
 import { Leadership } from '../../../src/server/platform/database/leader.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { withCommit } from '../../../src/server/platform/database/with-commit.ts';
+import { leafHash } from '../../../src/verify/log/entry.ts';
 import { verifyEntries } from '../../../src/verify/log/whole-log.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { setUp as setUpJournal } from '../platform/audit/derived.ts';

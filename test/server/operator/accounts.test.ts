@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { OPERATOR_ACCOUNT } from '../../../src/base/ids.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { accessKeyBinding, accessKeyTable } from '../../../src/server/platform/auth/access-keys.ts';
-import { OPERATOR_ACCOUNT } from '../../../src/server/platform/service/operator/operation.ts';
 import { startOperator, type TestOperator, UID } from '../../support/operator.ts';
 
 interface Key {

@@ -7,7 +7,13 @@ import { join } from 'node:path';
 import type { Call, Caller, CallRecord, Operation, Service } from '../../../src/base/aws/call.ts';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
 import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
-import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../../src/base/ids.ts';
+import {
+  assertDefined,
+  OPERATOR_ACCOUNT,
+  parseAccountId,
+  parseRegion,
+  rootArn,
+} from '../../../src/base/ids.ts';
 import { coalesceRuns } from '../../../src/base/scheduling/coalesce-runs.ts';
 import { StepBudget } from '../../../src/base/scheduling/step-budget.ts';
 import type { JsonObject } from '../../../src/base/text/json.ts';
@@ -17,7 +23,6 @@ import { operatorService } from '../../../src/server/operator/service.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
 import { operatorCaller } from '../../../src/server/platform/api/operator-json.ts';
 import type { EncodedEvent, EventFacts } from '../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
 import { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
@@ -31,7 +36,6 @@ import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../../src/server/platform/jobs/job-runner.ts';
 import { buildService } from '../../../src/server/platform/service/build.ts';
 import { serviceEvents } from '../../../src/server/platform/service/events.ts';
-import { OPERATOR_ACCOUNT } from '../../../src/server/platform/service/operator/operation.ts';
 import { commitWithEvent } from '../../../src/server/platform/service/server-event.ts';
 import { Domain } from '../../../src/server/seal/domain-keys/domain.ts';
 import { reloadingEngine } from '../../../src/server/seal/domain-keys/reloading-engine.ts';
@@ -44,6 +48,7 @@ import { bindKeyStores } from '../../../src/server/services/kms/key-stores/start
 import type { Kms } from '../../../src/server/services/kms/kms.ts';
 import { newKey, SYMMETRIC } from '../../../src/server/services/kms/new-key.ts';
 import { bindKms } from '../../../src/server/services/kms/start.ts';
+import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { TestJournal, type TestJournalOptions } from '../../support/journal.ts';
 import { noClusters } from '../../support/kms.ts';

@@ -3,13 +3,13 @@ import { copyFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { accessKeyTable, newRootAccessKey } from '../../../src/server/platform/auth/access-keys.ts';
 import { isConflict } from '../../../src/server/platform/database/conflict.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import { encodeServerEvent } from '../../../src/server/platform/service/server-event.ts';
 import { encodeState, readState } from '../../../src/server/seal/domain-keys/state-row.ts';
+import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import {

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { JsonObject } from '../../../src/base/text/json.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
+import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
 import {
   type Body,
   type Envelope,
@@ -10,7 +11,6 @@ import {
   parseBody,
   parseEnvelope,
 } from '../../../src/verify/log/entry.ts';
-import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
 import { type CounterReport, checkCounters } from '../../server/platform/audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';

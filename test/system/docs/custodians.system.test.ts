@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { canonicalJson } from '../../../src/base/text/canonical-json.ts';
-import type { ApprovedAction } from '../../../src/server/platform/service/custodians/actions.ts';
+import type { ApprovedAction } from '../../../src/verify/approvals/actions.ts';
 import { eventsOf } from '../../server/operator/custodians/tenant.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';

@@ -16,9 +16,9 @@ import {
   parseRecord,
   schemas,
 } from '../../../verify/tenant/evidence.ts';
+import type { Saved } from '../../../verify/tenant/saved-state.ts';
 import { type ApiClient, ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
-import type { Saved } from './saved.ts';
 
 type Client = Pick<ApiClient, 'call'>;
 

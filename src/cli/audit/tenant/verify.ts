@@ -1,12 +1,18 @@
 /** `lockholm audit verify` for a tenant, over the wire or on an export. */
+
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { printable, printableJson } from '../../../base/text/printable.ts';
 import { parseVerifierKey, verifierKey } from '../../../base/tlog/note.ts';
 import { recordOf } from '../../../server/platform/audit/cloudtrail.ts';
 import { approvalLine } from '../../../verify/approvals/replay.ts';
-import { checkLog, type Expected, UnacceptedLoss, type Verified } from '../../../verify/tenant/check.ts';
-import { readEvidence } from '../../../verify/tenant/evidence.ts';
+import {
+  checkLog,
+  type Expected,
+  MissingProof,
+  UnacceptedLoss,
+  type Verified,
+} from '../../../verify/tenant/check.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
@@ -15,6 +21,7 @@ import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
+import { readEvidence } from './export-file.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
 
@@ -47,6 +54,7 @@ const AFTER_LOSS = [
   '  3. If the answer explains it, run this once with --accept-loss. That checks the remaining log, and shows the times to compare.',
   '  4. After a new log, repeat your recent revocations: removed access and disabled keys may work again.',
 ];
+const EXPORT_AGAIN = 'The export has no proof for the saved checkpoint. Export again, with the same --state.';
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
 /** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
@@ -69,6 +77,7 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
   const verified = await checkLog(evidence, expected)
     .finally(line.end)
     .catch((error: unknown) => {
+      if (error instanceof MissingProof) throw new Failure(EXPORT_AGAIN);
       if (!(error instanceof UnacceptedLoss)) failCheck(error, advice);
       const older = file === undefined ? [] : [`${OLDER_EXPORT}.`];
       const lines = [`The check needs your decision: ${printable(error.message)}.`, ...older, ...AFTER_LOSS];

@@ -1,7 +1,8 @@
 /** Keeps a gap in the head until a node has journalled it. It has a MAC, or a database writer could choose its times. */
+
+import { entryTime } from '../../../verify/log/entry.ts';
 import type { Gap } from '../../log/history/gaps.ts';
 import type { StoredHistory } from '../../log/history/history.ts';
-import { entryTime } from '../../../verify/log/entry.ts';
 import { macFacts, macOf } from '../../platform/audit/journal/format.ts';
 import type { LogParts } from '../../platform/audit/journal/head.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';

@@ -7,11 +7,11 @@
  */
 import { hash, randomUUID } from 'node:crypto';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
+import { entryTime } from '../../../verify/log/entry.ts';
 import { decodeRecords } from '../../convert/segments/records.ts';
 import { eventAt } from '../../log/history/history.ts';
 import { bundlesInDatabase } from '../../log/tree/bundle-store.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { entryTime } from '../../../verify/log/entry.ts';
 import { isRowsChanged } from '../../platform/audit/fresh-rows/entries.ts';
 import {
   type Extension,

@@ -1,8 +1,9 @@
 /** Describes the calls that a rollback undoes, in enough detail for the operator to repeat the revocations among them. */
+
+import { OPERATOR_ACCOUNT } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
-import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { type Envelope, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
-import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
 
 /** One line of `later-calls.jsonl`. */
 export interface LaterCall extends Pick<Envelope, 'account' | 'time' | 'name' | 'resources'> {

@@ -7,6 +7,7 @@ import type { Hash } from 'node:crypto';
 import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { isLostEntry, leafHash } from '../../../verify/log/entry.ts';
 import { encodeRecords, recordSizes } from '../../convert/segments/records.ts';
 import {
   chainStart,
@@ -20,7 +21,6 @@ import {
   VERSION,
 } from '../../convert/segments/segment-file.ts';
 import type { JournalEntry, ServerJournal } from '../../platform/audit/contract.ts';
-import { isLostEntry, leafHash } from '../../../verify/log/entry.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { type LogSnapshot, snapshotLog } from '../../platform/audit/journal/transfer.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';

@@ -1,8 +1,8 @@
 /** Checks segment files before their entries get MACs: docs/internals/formats/journal-segments.md, "Conversion". */
 import type { Log } from '../../../base/log.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
-import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { ENTRY_LOST, leafHash, parseEnvelope } from '../../../verify/log/entry.ts';
+import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { readHeaders, readSegments } from './read-segments.ts';
 import { chainStart } from './segment-file.ts';
 

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 import { listIfExists } from '../../../base/files/missing-files.ts';
-import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { eventId } from '../../../verify/log/entry.ts';
+import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { type SegmentHeader, segmentPath, segmentsAmong } from './segment-file.ts';
 import { isPartlyCreated, SegmentReader } from './segment-reader.ts';
 import { isAtEnd, measureTornWrite } from './torn-write.ts';

@@ -1,7 +1,7 @@
 /** Encodes entries as the records of a segment's two files: docs/internals/formats/journal-segments.md, "Records". */
+
+import { eventId, leafHash, SALT_SIZE } from '../../../verify/log/entry.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { eventId, leafHash } from '../../../verify/log/entry.ts';
-import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';
 import { ERASED, FRAME_HEAD, type Frame, parseFrame } from './frames.ts';
 import type { FileKind } from './segment-file.ts';
 import { ENVELOPE_AT } from './segment-reader.ts';

@@ -4,9 +4,9 @@
  * part of a later write. Anything else is damage, which is never truncated: docs/internals/formats/journal-segments.md, "Recovery".
  */
 import type { FileHandle } from 'node:fs/promises';
+import { SALT_SIZE } from '../../../verify/log/entry.ts';
 import { ENVELOPE_MAX } from '../../platform/audit/event.ts';
 import { BODY_MAX } from '../../platform/audit/event-body.ts';
-import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';
 import { FRAME_HEAD, type Frame, parseFrame } from './frames.ts';
 import type { FileKind } from './segment-file.ts';
 import { ENVELOPE_AT, isIntactLog, type SegmentReader, type Sizes } from './segment-reader.ts';

@@ -9,15 +9,15 @@ import {
   OPERATOR,
 } from '../../../custody/facts.ts';
 import { ANY_ACCOUNT, COMMAND, credentialName, isApprovable, XKS_PROVIDER } from '../../../custody/names.ts';
-import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
-import { idPrefixes } from '../../platform/auth/directory/entity.ts';
 import {
   approvingRoles,
   type CoveredAction,
   type Quorum,
   type Rules,
-  type RulesRecord,
-} from '../../platform/service/custodians/rules.ts';
+} from '../../../verify/approvals/rules.ts';
+import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { idPrefixes } from '../../platform/auth/directory/entity.ts';
+import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Callers } from './callers.ts';
 import { type Issued, originOf } from './issued.ts';
 import type { People } from './people.ts';

@@ -3,11 +3,11 @@
 import type { AccountId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import type { Law } from '../../../custody/laws.ts';
+import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { ApprovedAction } from '../../platform/service/custodians/actions.ts';
 import type { Declared, DeclaredSince } from '../declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 

@@ -1,10 +1,11 @@
 /** Describes the custodians' rules, and the ways around them. */
 
 import { toIsoTime } from '../../../custody/basis.ts';
+import { quorumInWords, type Rules } from '../../../verify/approvals/rules.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../platform/service/custodians/actions.ts';
 import { noticeTable } from '../../platform/service/custodians/notices.ts';
-import { quorumInWords, type Rules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
 import { weakestQuorum } from '../collect/custodians.ts';

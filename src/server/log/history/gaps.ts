@@ -2,8 +2,8 @@
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { rootArn } from '../../../base/ids.ts';
+import { JOURNAL_GAP } from '../../../verify/log/entry.ts';
 import { GAPS_ROW } from '../../platform/audit/fresh-rows/row-log.ts';
-import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { consoleKeyTable } from '../../platform/auth/console-sessions.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';

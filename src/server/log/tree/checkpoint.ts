@@ -8,7 +8,8 @@ import {
   signatureLine,
   verifierKey,
 } from '../../../base/tlog/note.ts';
-import type { PublishedCheckpoint, Witness, WitnessState } from '../../platform/audit/log-tree.ts';
+import type { Witness } from '../../../verify/log/witnesses.ts';
+import type { PublishedCheckpoint, WitnessState } from '../../platform/audit/log-tree.ts';
 import { type SignedCheckpoint, type TreeRecord, treeTable } from '../../platform/audit/tree-rows.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { TreeParts } from './parts.ts';

@@ -9,8 +9,8 @@ import {
   digestHash,
   type JournalState,
 } from '../../../verify/log/account-digest.ts';
-import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { leafHash } from '../../../verify/log/entry.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import {
   chainsTable,

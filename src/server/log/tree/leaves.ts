@@ -1,8 +1,9 @@
 /** Supplies the leaf hashes of the journal to the tree. */
 import { HASH_SIZE } from '../../../base/tlog/merkle.ts';
 import { isDigested } from '../../../verify/log/account-digest.ts';
+import { entryAccount, leafText } from '../../../verify/log/entry.ts';
 import type { EncodedEvent, Journal, JournalEntry } from '../../platform/audit/contract.ts';
-import { type EntryFacts, entryAccount, leafText } from '../../../verify/log/entry.ts';
+import type { EntryFacts } from '../../platform/audit/entry-facts.ts';
 
 /** Consecutive entries. */
 export interface LeafRun {

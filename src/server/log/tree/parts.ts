@@ -1,6 +1,6 @@
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
+import type { Witness } from '../../../verify/log/witnesses.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
-import type { Witness } from '../../platform/audit/log-tree.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { HistoryFile } from '../history/history-file.ts';

@@ -7,17 +7,14 @@ import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import type { StatementPurpose } from '../../../base/tlog/checkpoint.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
+import type { Rules } from '../../../verify/approvals/rules.ts';
 import { entryTime } from '../../../verify/log/entry.ts';
-import {
-  type LogTree,
-  type PublishedCheckpoint,
-  type Witness,
-  witnessName,
-} from '../../platform/audit/log-tree.ts';
+import type { Witness } from '../../../verify/log/witnesses.ts';
+import { type LogTree, type PublishedCheckpoint, witnessName } from '../../platform/audit/log-tree.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { LeaderWork } from '../../platform/database/leader.ts';
-import { getRules, type Rules } from '../../platform/service/custodians/rules.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
 import { encodeServerEvent } from '../../platform/service/server-event.ts';
 import { publishedOf, signCheckpoint } from './checkpoint.ts';
 import { beginTree, extendTree, STEP_ENTRIES } from './extend.ts';

@@ -2,7 +2,7 @@
 import { messageOf } from '../../../base/errors.ts';
 import { type Cosignature, findCosignature, parseNote, parseVerifierKey } from '../../../base/tlog/note.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
-import type { Witness } from '../../platform/audit/log-tree.ts';
+import type { Witness } from '../../../verify/log/witnesses.ts';
 
 const REPLY_MAX = 16 * 1024;
 const TRIES = 3;

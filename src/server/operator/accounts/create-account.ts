@@ -1,7 +1,13 @@
 import { accountId, displayName, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';
-import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
+import {
+  type AccountId,
+  assertDefined,
+  OPERATOR_ACCOUNT,
+  parseAccountId,
+  rootArn,
+} from '../../../base/ids.ts';
 import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
 import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -10,7 +16,7 @@ import {
   recipientTable,
   requireRecipient,
 } from '../../platform/service/custodians/recipients.ts';
-import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeySecret, secretOf } from './access-key-secret.ts';

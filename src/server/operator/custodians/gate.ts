@@ -8,24 +8,16 @@ import { DAY_MS } from '../../../base/clock.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';
 import { accountInArn, assertDefined } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
+import { type ApprovedAction, REQUEST_DAYS, type Statement } from '../../../verify/approvals/actions.ts';
 import { quorumFor, refused } from '../../../verify/approvals/quorum.ts';
+import { quorumInWords } from '../../../verify/approvals/rules.ts';
 import { ensureIdentity } from '../../log/identity.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
-import {
-  type ApprovedAction,
-  actionTable,
-  REQUEST_DAYS,
-  type Statement,
-} from '../../platform/service/custodians/actions.ts';
+import { actionTable } from '../../platform/service/custodians/actions.ts';
 import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
-import {
-  quorumInWords,
-  RULES_ROW,
-  type RulesRecord,
-  rulesTable,
-} from '../../platform/service/custodians/rules.ts';
+import { RULES_ROW, type RulesRecord, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { tenantLogOf } from '../../platform/service/operator/declarations.ts';
 import {
   type Description,
@@ -164,7 +156,7 @@ async function isRepetition(
   content: string,
 ): Promise<boolean> {
   if (!coverage.isExempt?.(input)) return false;
-  const { statement } = (await import('../../../verify/approvals/signers.ts')).parseSignedFile(content);
+  const { statement } = (await import('../../../verify/approvals/signed-file.ts')).parseSignedFile(content);
   const spent = (await rows.get(actionTable, statement.id))?.value.statement;
   return spent?.operation === operation.name && isDeepStrictEqual(spent.input, input);
 }
@@ -178,7 +170,8 @@ async function checkRequest(
   { record, time }: OperatorCall,
 ): Promise<ApprovedAction> {
   const { rows, coverage } = covered;
-  const { parseSignedFile, verifyRequest } = await import('../../../verify/approvals/signers.ts');
+  const { parseSignedFile } = await import('../../../verify/approvals/signed-file.ts');
+  const { verifyRequest } = await import('../../../verify/approvals/signers.ts');
   const file = parseSignedFile(content);
   const { statement } = file;
   record.additionalEventData = { request: statement.id };

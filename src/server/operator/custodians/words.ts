@@ -8,7 +8,7 @@ import {
   coveredActions,
   quorumInWords,
   type Rules,
-} from '../../platform/service/custodians/rules.ts';
+} from '../../../verify/approvals/rules.ts';
 
 export const rulesInWords = ({
   people,

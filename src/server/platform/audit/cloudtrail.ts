@@ -4,8 +4,8 @@
  */
 import { accountInArn } from '../../../base/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
-import type { JournalEntry } from './contract.ts';
 import { type Body, type Envelope, type ParsedEvent, parseEvent } from '../../../verify/log/entry.ts';
+import type { JournalEntry } from './contract.ts';
 import { EVENT_VERSION } from './event-body.ts';
 
 /** Replaces the identity if the body was erased. Other members of an erased body are absent. */

@@ -5,21 +5,17 @@
  * leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the remaining
  * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
  */
-import type { Caller, KeyUse, Refusal } from '../../../base/aws/call.ts';
+
+import type { Caller, KeyUse } from '../../../base/aws/call.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
+import type { EntryBytes, EventType, PolicyDecision } from '../../../verify/log/entry.ts';
 
-export interface EncodedEvent {
+export interface EncodedEvent extends EntryBytes {
   readonly id: string;
-  readonly envelope: Uint8Array;
-  /** Salt (16 bytes) and body JSON. */
-  readonly body: Uint8Array;
   /** Copies for other accounts whose resources the call used, and further parts. All are appended together. */
   readonly copies?: readonly EncodedEvent[];
 }
-
-/** The statements that allowed a call, or why it was refused. */
-export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
 
 /** The facts of an event, from the pipeline or a background task. */
 export interface EventFacts {
@@ -27,7 +23,7 @@ export interface EventFacts {
   readonly requestId: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  readonly type: 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
+  readonly type: EventType;
   readonly source: string;
   readonly name: string;
   /** The account whose log the event is in. */

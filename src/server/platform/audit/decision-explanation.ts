@@ -1,7 +1,7 @@
 /** Explains why policies allowed or refused a request, based on its journal event. */
 import type { DecidingStatement } from '../../../base/aws/call.ts';
-import type { EncodedEvent } from './contract.ts';
 import { parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
+import type { EncodedEvent } from './contract.ts';
 
 export interface DecisionExplanation {
   readonly RequestId: string;

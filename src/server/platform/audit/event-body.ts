@@ -8,8 +8,9 @@ import type { DecidingStatement } from '../../../base/aws/call.ts';
 import { MIB, memoize } from '../../../base/lru-cache.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../base/text/json.ts';
+import type { PolicyDecision } from '../../../verify/log/entry.ts';
 import { clippedBody } from './clipped-body.ts';
-import { type EventFacts, isOwnerCopy, type PolicyDecision } from './contract.ts';
+import { type EventFacts, isOwnerCopy } from './contract.ts';
 import { foreignIdentityText, identityText } from './event-identity.ts';
 
 export const EVENT_VERSION = '1.11';

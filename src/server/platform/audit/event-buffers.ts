@@ -3,10 +3,11 @@
  * time. A slab cannot be transferred to another thread, because it contains other events too, and a structured clone of
  * one event copies the whole slab: copy an event's bytes before posting them.
  */
+
 import { randomFillSync } from 'node:crypto';
 import { markAsUntransferable } from 'node:worker_threads';
+import { SALT_SIZE } from '../../../verify/log/entry.ts';
 
-export const SALT_SIZE = 16;
 const SLAB_SIZE = 64 * 1024;
 /** Larger texts get memory of their own. */
 const SHARED_MAX = 8 * 1024;

@@ -1,7 +1,7 @@
 /** The members of an event by which it is listed, filtered and counted. */
 import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
-import { categoryOf } from './cloudtrail.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
+import { categoryOf } from './cloudtrail.ts';
 
 export type EventSummary = Omit<LogEvent, 'Record'>;
 

@@ -14,7 +14,7 @@ import type { KeyUse } from '../../../base/aws/call.ts';
 import { MIB, memoize } from '../../../base/lru-cache.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
-import type { EntryFacts } from '../../../verify/log/entry.ts';
+import type { EntryFacts } from './entry-facts.ts';
 import { BODY_MAX, bodyText, type Overflow, splitObjects } from './event-body.ts';
 import { asciiBytes, saltedBytes } from './event-buffers.ts';
 

@@ -8,8 +8,6 @@ import type { EventFacts } from './contract.ts';
 export const LOCKHOLM_SOURCE = 'lockholm';
 /** Batches of events were forged or removed in the database. */
 export const JOURNAL_TAMPERED = 'JournalTampered';
-/** Calls of some time may be missing from the journal, because the database has lost them. */
-export const JOURNAL_GAP = 'JournalGap';
 /** The journal has fewer entries than a snapshot in the database covers. */
 export const JOURNAL_CUT_SHORT = 'JournalCutShort';
 

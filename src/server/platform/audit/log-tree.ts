@@ -1,16 +1,7 @@
 /** The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry n. */
 
 import type { Checkpoint, StatementPurpose } from '../../../base/tlog/checkpoint.ts';
-import { TlogError } from '../../../base/tlog/merkle.ts';
-import { parseVerifierKey } from '../../../base/tlog/note.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
-
-export interface Witness {
-  /** Its verifier key, `NAME+ID+KEY`. */
-  readonly key: string;
-  /** The URL before `/add-checkpoint`. */
-  readonly url: string;
-}
 
 export const witnessName = (key: string): string => key.slice(0, key.indexOf('+'));
 
@@ -59,20 +50,4 @@ export interface LogTree {
   open(checkpoint: PublishedCheckpoint): Promise<TileTree>;
   /** Returns the Ed25519 signature of the log's key, for `isStatementSigned`. */
   sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer>;
-}
-
-const MAX_WITNESSES = 8;
-
-/** Throws TlogError unless the witnesses are well-formed, and each has a key of its own. */
-export function checkWitnesses(witnesses: readonly Witness[]): void {
-  const malformed = (problem: string) => new TlogError('malformed', problem);
-  if (witnesses.length > MAX_WITNESSES) throw malformed(`there may be at most ${MAX_WITNESSES} witnesses`);
-  const keys = new Set(
-    witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')),
-  );
-  if (keys.size < witnesses.length) throw malformed('two witnesses have the same key');
-  if (
-    !witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url))
-  )
-    throw malformed('the URL of a witness must be http or https, without a password or a query');
 }

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Region } from '../../../base/ids.ts';
+import { OPERATOR_ACCOUNT } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
-import { OPERATOR_ACCOUNT } from './operator/operation.ts';
 
 export interface EventParts {
   readonly journal: Journal;

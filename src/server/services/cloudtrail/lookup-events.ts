@@ -1,7 +1,7 @@
 import type * as model from '../../../base/aws/shapes/cloudtrail.ts';
 import { ServiceError } from '../../../base/errors.ts';
-import { categoryOf, recordOf, resourceTypeOf } from '../../platform/audit/cloudtrail.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
+import { categoryOf, recordOf, resourceTypeOf } from '../../platform/audit/cloudtrail.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import { noResource } from '../../platform/service/resolvers.ts';

@@ -11,8 +11,8 @@ import type { AccountId } from '../../../base/ids.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { isDigest, isDigested } from '../../../verify/log/account-digest.ts';
-import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { type ParsedEvent, parseEvent } from '../../../verify/log/entry.ts';
+import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { hashedView, tenantView } from './tenant-view.ts';
 
 export interface SearchRequest {

@@ -4,8 +4,8 @@ import type { LogEntry } from '../../../base/aws/shapes/lockholm.ts';
 import { accountInArn } from '../../../base/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
 import { ACCOUNT_DIGEST, isDigest } from '../../../verify/log/account-digest.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { isOwnEvent, type ParsedEvent, parseEvent } from '../../../verify/log/entry.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
 
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {

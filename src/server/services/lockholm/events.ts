@@ -1,7 +1,7 @@
 /** An account's whole log: all Regions, with data events, and with filters that can be combined. */
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
-import { recordOf } from '../../platform/audit/cloudtrail.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
+import { recordOf } from '../../platform/audit/cloudtrail.ts';
 import { type EventSummary, summarize } from '../../platform/audit/event-summary.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';

@@ -4,13 +4,8 @@ import { makePageToken, parsePageToken, takePage } from '../../../base/aws/pagin
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
-import {
-  type ApprovedAction,
-  isReviewOverdue,
-  listActions,
-  needsReview,
-  type Signed,
-} from '../../platform/service/custodians/actions.ts';
+import type { ApprovedAction, Signed } from '../../../verify/approvals/actions.ts';
+import { isReviewOverdue, listActions, needsReview } from '../../platform/service/custodians/actions.ts';
 import { type Notice, noticedOrders } from '../../platform/service/custodians/notices.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { noResource } from '../../platform/service/resolvers.ts';

@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
 import { callUnchecked } from '../../../../src/cli/operator-client.ts';
-import type { Statement } from '../../../../src/server/platform/service/custodians/actions.ts';
-import type { Rules } from '../../../../src/server/platform/service/custodians/rules.ts';
+import type { Statement } from '../../../../src/verify/approvals/actions.ts';
+import type { Rules } from '../../../../src/verify/approvals/rules.ts';
 import type { SignedFile } from '../../../../src/verify/approvals/signed-file.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import {

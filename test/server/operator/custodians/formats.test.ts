@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findSshSigner, sshFingerprint } from '../../../../src/base/crypto/ssh-signature.ts';
-import { parseSignedFile, type SignedFile, signedText } from '../../../../src/verify/approvals/signed-file.ts';
 import { parseRules } from '../../../../src/verify/approvals/rules-file.ts';
+import {
+  parseSignedFile,
+  type SignedFile,
+  signedText,
+} from '../../../../src/verify/approvals/signed-file.ts';
 import { person, testRules } from '../../../support/custodians.ts';
 import { readVectors } from '../../../support/vectors.ts';
 

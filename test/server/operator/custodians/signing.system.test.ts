@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import type { Statement } from '../../../../src/server/platform/service/custodians/actions.ts';
+import type { Statement } from '../../../../src/verify/approvals/actions.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { temporaryFolder } from '../node.ts';
 

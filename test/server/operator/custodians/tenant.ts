@@ -4,8 +4,8 @@ import { KMSClient } from '@aws-sdk/client-kms';
 import { armor, Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import type { JsonObject } from '../../../../src/base/text/json.ts';
 import type { ProfileKey } from '../../../../src/server/operator/accounts/aws-files.ts';
-import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { readJournalFiles } from '../../../../src/server/platform/audit/journal/read-files.ts';
+import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import type { TestServer } from '../../../support/server.ts';
 
 export async function newOwner() {

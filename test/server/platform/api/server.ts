@@ -10,15 +10,10 @@ import { HttpListener, type ListenerLimits } from '../../../../src/server/platfo
 import { OperatorJson, operatorCaller } from '../../../../src/server/platform/api/operator-json.ts';
 import { Pipeline } from '../../../../src/server/platform/api/pipeline.ts';
 import { type Journal, JournalError } from '../../../../src/server/platform/audit/contract.ts';
-import {
-  type Body,
-  type Envelope,
-  parseBody,
-  parseEnvelope,
-} from '../../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { ownerAuthorizer } from '../../../../src/server/platform/auth/authorizer.ts';
 import { SigV4Verifier } from '../../../../src/server/platform/auth/sigv4/verifier.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { openJournal } from '../../../support/journal.ts';
 import { signedHeaders, type ToSign } from '../auth/signing.ts';
 import { accessKeyId, account, openWorld, secret, type World } from '../auth/world.ts';

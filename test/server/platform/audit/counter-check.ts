@@ -1,6 +1,6 @@
 /** Checks that a journal contains every use of every key, by looking for gaps in the use counters. */
 import { isOwnerCopy, type JournalEntry } from '../../../../src/server/platform/audit/contract.ts';
-import { entryFacts } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { counterEventOf } from '../../../../src/server/platform/audit/views/counter-events.ts';
 
 export interface CounterGap {

@@ -5,13 +5,9 @@ import fc from 'fast-check';
 import { canonicalJson } from '../../../../src/base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../../src/base/text/json.ts';
 import { isOwnerCopy } from '../../../../src/server/platform/audit/contract.ts';
-import {
-  entryFacts,
-  leafHash,
-  parseBody,
-  parseEnvelope,
-} from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { createEncoder, ENVELOPE_MAX } from '../../../../src/server/platform/audit/event.ts';
+import { leafHash, parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { rounds } from '../../../support/random.ts';
 import { hex, readVectors } from '../../../support/vectors.ts';
 import { caller, facts, keyArn, material, NODE } from './sample.ts';

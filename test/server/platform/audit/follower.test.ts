@@ -1,7 +1,7 @@
 /** The follower under outages, races and backlogs, and the work that drives it. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { entryFacts } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import type { Reducer } from '../../../../src/server/platform/audit/follower/fold.ts';
 import { Follower, type FollowerParts } from '../../../../src/server/platform/audit/follower/follower.ts';

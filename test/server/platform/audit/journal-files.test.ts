@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { replaceFileDurably } from '../../../../src/base/files/durable-file.ts';
 import { MIB } from '../../../../src/base/lru-cache.ts';
-import { isLostEntry } from '../../../../src/verify/log/entry.ts';
 import { decodeBlock } from '../../../../src/server/platform/audit/journal/format.ts';
 import { buildBlock } from '../../../../src/server/platform/audit/journal/head.ts';
 import { encodeFrame, findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';
@@ -21,6 +20,7 @@ import {
 } from '../../../../src/server/platform/audit/journal/local/segments.ts';
 import { readSpool, Spool } from '../../../../src/server/platform/audit/journal/local/spool.ts';
 import { JournalFiles } from '../../../../src/server/platform/audit/journal/read-files.ts';
+import { isLostEntry } from '../../../../src/verify/log/entry.ts';
 import { noDatabase, openJournal } from '../../../support/journal.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { ACCOUNT, event, NODE, temporaryFolder } from './sample.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import type { AccountRange, EncodedEvent } from '../../../../src/server/platform/audit/contract.ts';
-import { entryFacts } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { BlockJournal } from '../../../../src/server/platform/audit/journal/journal.ts';
 import type { JournalStore } from '../../../../src/server/platform/audit/journal/store.ts';

@@ -6,7 +6,7 @@ import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { rowIsAuthentic, rowMac, writerKey } from '../../../../src/keys/engine/rows.ts';
-import { entryFacts } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { encodeFrame, findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';
 import { type BlockMeta, blocksPath } from '../../../../src/server/platform/audit/journal/local/segments.ts';
 import { openLocalStore } from '../../../../src/server/platform/audit/journal/local/store.ts';

@@ -6,7 +6,7 @@ import { zstdCompressSync } from 'node:zlib';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { rowIsAuthentic, rowMac } from '../../../../src/keys/engine/rows.ts';
 import type { ServerJournal } from '../../../../src/server/platform/audit/contract.ts';
-import { entryFacts } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { snapshotLog } from '../../../../src/server/platform/audit/journal/transfer.ts';
 import type { Queryable } from '../../../../src/server/platform/database/postgres/database.ts';
 import { startPostgres } from '../../../support/postgres.ts';

@@ -10,7 +10,7 @@ import type {
   JournalEntry,
 } from '../../../../src/server/platform/audit/contract.ts';
 import { explainDecision } from '../../../../src/server/platform/audit/decision-explanation.ts';
-import { entryFacts, parseBody, parseEvent } from '../../../../src/verify/log/entry.ts';
+import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { summarize } from '../../../../src/server/platform/audit/event-summary.ts';
 import type { Reducer } from '../../../../src/server/platform/audit/follower/fold.ts';
 import { accessKeyUses } from '../../../../src/server/platform/audit/views/access-key-uses.ts';
@@ -18,6 +18,7 @@ import { counterEventOf } from '../../../../src/server/platform/audit/views/coun
 import { deliveries } from '../../../../src/server/platform/audit/views/deliveries.ts';
 import { searchRefusals } from '../../../../src/server/platform/audit/views/refusals.ts';
 import { isDigested, parseDigest } from '../../../../src/verify/log/account-digest.ts';
+import { parseBody, parseEvent } from '../../../../src/verify/log/entry.ts';
 import { ACCOUNT, caller, event, keyArn } from './sample.ts';
 
 /** Returns an entry as it is read from storage. */

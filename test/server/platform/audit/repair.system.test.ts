@@ -18,13 +18,13 @@ import { registerAudit } from '../../../../src/cli/audit.ts';
 import { callOperator } from '../../../../src/cli/operator-client.ts';
 import { createSealFile } from '../../../../src/keys/seal/file/file.ts';
 import { configSection, credentialsSection } from '../../../../src/server/operator/accounts/aws-files.ts';
-import { parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { findFrames } from '../../../../src/server/platform/audit/journal/local/frames.ts';
 import {
   type BlockMeta,
   endOf,
   segmentsIn,
 } from '../../../../src/server/platform/audit/journal/local/segments.ts';
+import { parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { inThisProcess, lockholm, type Outcome } from '../../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../../support/documents.ts';
 import { createRootKey } from '../../../support/nodes.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { type EncodedEvent, JournalError } from '../../../../src/server/platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { retryWhileFull } from '../../../../src/server/platform/audit/journal/retry-full-journal.ts';
+import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { NODE } from './sample.ts';
 
 const parts = { encodeEvent: createEncoder(NODE), home: { account: '000000000000', region: 'us-east-1' } };

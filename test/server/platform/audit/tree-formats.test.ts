@@ -18,10 +18,10 @@ import {
 } from '../../../../src/base/tlog/note.ts';
 import { TileTree, TreeEdge } from '../../../../src/base/tlog/tiles.ts';
 import { deriveLogKey } from '../../../../src/keys/engine/log-key.ts';
-import { leafHash } from '../../../../src/verify/log/entry.ts';
-import { checkWitnesses } from '../../../../src/server/platform/audit/log-tree.ts';
 import { digestHash, parseDigest } from '../../../../src/verify/log/account-digest.ts';
+import { leafHash } from '../../../../src/verify/log/entry.ts';
 import { verifyEntries } from '../../../../src/verify/log/whole-log.ts';
+import { checkWitnesses } from '../../../../src/verify/log/witnesses.ts';
 import { hex, readVectors } from '../../../support/vectors.ts';
 
 const vectors = readVectors<{

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type EventFacts, JournalError } from '../../../../src/server/platform/audit/contract.ts';
-import { ENTRY_LOST } from '../../../../src/verify/log/entry.ts';
 import { sessionClosed, sessionOpened } from '../../../../src/server/platform/audit/views/counter-events.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../../../src/server/platform/audit/views/deliveries.ts';
 import type { Views } from '../../../../src/server/platform/audit/views/views.ts';
 import { withCommit } from '../../../../src/server/platform/database/with-commit.ts';
+import { ENTRY_LOST } from '../../../../src/verify/log/entry.ts';
 import { START, setUp } from './derived.ts';
 import { ACCOUNT, caller, keyArn, material, NODE } from './sample.ts';
 

@@ -1,6 +1,7 @@
 import { structure, text } from '../../../../base/aws/operator-shapes.ts';
+import type { ApprovedAction } from '../../../../verify/approvals/actions.ts';
 import { ensureIdentity, type Identity } from '../../../log/identity.ts';
-import { type ApprovedAction, listActions } from '../../../platform/service/custodians/actions.ts';
+import { listActions } from '../../../platform/service/custodians/actions.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { type GateParts, loadRules } from '../gate.ts';

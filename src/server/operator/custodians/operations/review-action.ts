@@ -17,7 +17,8 @@ export const reviewAction = (parts: GateParts) =>
     readOnly: false,
     audit: [],
     async run({ Finding }, call) {
-      const { parseSignedFile, verifyFinding } = await import('../../../../verify/approvals/signers.ts');
+      const { parseSignedFile } = await import('../../../../verify/approvals/signed-file.ts');
+      const { verifyFinding } = await import('../../../../verify/approvals/signers.ts');
       const file = parseSignedFile(Finding);
       const { id } = file.statement;
       call.record.additionalEventData = { request: id };

@@ -1,7 +1,8 @@
 /** Reducers, and the values that they derive from a run of entries. */
 import type { Json } from '../../../../base/text/json.ts';
+import { ENTRY_LOST } from '../../../../verify/log/entry.ts';
 import { isOwnerCopy, type JournalEntry } from '../contract.ts';
-import { ENTRY_LOST, type EntryFacts, entryFacts } from '../../../../verify/log/entry.ts';
+import { type EntryFacts, entryFacts } from '../entry-facts.ts';
 import type { Edit, KeyRange } from './pages.ts';
 
 /**

@@ -2,9 +2,9 @@
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
+import { envelopeIncludes, isOwnEvent, parseBody } from '../../../../verify/log/entry.ts';
 import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
-import { envelopeIncludes, isOwnEvent, parseBody } from '../../../../verify/log/entry.ts';
 
 export const ROWS_CHANGED = 'RowsChanged';
 const NAME_FIELD = `"name":"${ROWS_CHANGED}"`;

@@ -9,11 +9,11 @@ import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import { asParty, SERVER } from '../../../../base/scheduling/party.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
+import { isLostEntry } from '../../../../verify/log/entry.ts';
 import { ignoreConflict } from '../../database/conflict.ts';
 import type { CommitResult, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, JournalEntry, ServerJournal } from '../contract.ts';
-import { isLostEntry } from '../../../../verify/log/entry.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 import {
   authenticChanges,

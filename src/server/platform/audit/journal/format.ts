@@ -3,12 +3,12 @@ import { hash } from 'node:crypto';
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
+import { eventId, SALT_SIZE } from '../../../../verify/log/entry.ts';
 import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { EncodedEvent } from '../contract.ts';
-import { type EntryFacts, eventId } from '../../../../verify/log/entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
-import { SALT_SIZE } from '../event-buffers.ts';
 
 export const BATCH_MAX = 64 * MIB;
 export const BLOCK_MAX = MIB;

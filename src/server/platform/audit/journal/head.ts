@@ -5,8 +5,8 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
-import type { LogAuthenticator } from '../../database/rows-contract.ts';
 import { entryAccount, entryTime, isOwnEvent } from '../../../../verify/log/entry.ts';
+import type { LogAuthenticator } from '../../database/rows-contract.ts';
 import {
   type BlockHeader,
   blockFacts,

@@ -10,6 +10,7 @@
 import { type Clock, DAY_MS } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
+import { isOwnEvent } from '../../../../verify/log/entry.ts';
 import { eventsOf, type Store } from '../../database/contract.ts';
 import type { LogAuthenticator } from '../../database/rows-contract.ts';
 import { withCommit } from '../../database/with-commit.ts';
@@ -23,7 +24,6 @@ import {
   type ReadFilter,
   type ServerJournal,
 } from '../contract.ts';
-import { isOwnEvent } from '../../../../verify/log/entry.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
 import type { Head } from './format.ts';

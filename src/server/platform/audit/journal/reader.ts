@@ -1,8 +1,8 @@
 /** Reads numbered entries. Every block is verified, and a missing block is an error. */
 import { hash } from 'node:crypto';
+import { entryAccount, entryTime, isLostEntry } from '../../../../verify/log/entry.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
 import type { AccountRange, AccountStep, JournalEntry, ReadFilter } from '../contract.ts';
-import { entryAccount, entryTime, isLostEntry } from '../../../../verify/log/entry.ts';
 import { type BlockHeader, blockFacts, decodeBlock, type Head } from './format.ts';
 import type { BlockRow, BlockSource, HeaderRow } from './store.ts';
 

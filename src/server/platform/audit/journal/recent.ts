@@ -4,7 +4,7 @@
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { JournalEntry } from '../contract.ts';
-import type { EntryFacts } from '../../../../verify/log/entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import { type LogRecord, recordSize } from './format.ts';
 
 const KEEP_MS = 2500;

@@ -1,7 +1,7 @@
 /** Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they are. */
 import { MIB } from '../../../../base/lru-cache.ts';
-import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
 import { entryTime } from '../../../../verify/log/entry.ts';
+import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
 import { type LogRecord, recordSize } from './format.ts';
 import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
 import { type SiftedPage, siftBatches } from './numbering.ts';

@@ -5,7 +5,7 @@
  */
 import { assertDefined, parseKmsArn } from '../../../../base/ids.ts';
 import type { EventFacts } from '../contract.ts';
-import type { EntryFacts } from '../../../../verify/log/entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import { type EventAccount, LOCKHOLM_SOURCE, lockholmEvent } from '../lockholm-event.ts';
 
 const OPENED = 'CounterSessionOpened';

@@ -2,8 +2,10 @@
  * Derives deliveries from the journal: who was issued credentials, and who received plaintext. A delivery has the first
  * and the last time for one pair, so it outlives the journal's retention.
  */
+
+import { type Body, parseBody } from '../../../../verify/log/entry.ts';
 import type { JournalEntry } from '../contract.ts';
-import { type Body, type EntryFacts, parseBody } from '../../../../verify/log/entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import type { Put, Reducer } from '../follower/fold.ts';
 import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 

@@ -2,8 +2,10 @@
  * Counts the outputs of each key from the journal: ciphertexts, and plaintexts and plaintext data keys by principal.
  * The counts outlive their key, as the data that it handed out does.
  */
+
+import { parseBody } from '../../../../verify/log/entry.ts';
 import type { JournalEntry } from '../contract.ts';
-import { type EntryFacts, parseBody } from '../../../../verify/log/entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import type { Reducer } from '../follower/fold.ts';
 
 export interface KeyOutputs {

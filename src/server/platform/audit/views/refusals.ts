@@ -6,8 +6,8 @@
 import type { Refusal } from '../../../../base/aws/call.ts';
 import { accountInArn } from '../../../../base/ids.ts';
 import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
-import { type AccountLog, isOwnerCopy, type JournalEntry } from '../contract.ts';
 import { envelopeIncludes, parseEvent } from '../../../../verify/log/entry.ts';
+import { type AccountLog, isOwnerCopy, type JournalEntry } from '../contract.ts';
 
 /** The limits of one search. A block has at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;

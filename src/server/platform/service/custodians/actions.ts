@@ -1,56 +1,11 @@
-/** The records of approved actions: docs/internals/formats/approvals.md. A record also marks its request as spent. */
+/** The table of approved actions (verify/approvals/actions.ts). A row also marks its request as spent. */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { AccountId } from '../../../../base/ids.ts';
-import type { JsonObject } from '../../../../base/text/json.ts';
+import type { ApprovedAction } from '../../../../verify/approvals/actions.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { scanAll } from '../../database/scan-all.ts';
 import { defineTable } from '../../database/table.ts';
-import type { CoveredAction } from './rules.ts';
-
-/** The requester and the approvers sign this as canonical JSON. */
-export type Statement = {
-  readonly v: 1;
-  readonly server: string;
-  readonly log: string;
-  readonly id: string;
-  readonly action: CoveredAction;
-  readonly operation: string;
-  readonly input: JsonObject;
-  /** The sentences that approvers read. */
-  readonly effects: readonly string[];
-  /** A hash of the versions of what `effects` describe. Only the server compares it, and earlier statements lack it. */
-  readonly state?: string;
-  readonly requester: string;
-  readonly reason: string;
-  /** The hash of the rules in force; empty for `custodians init`. */
-  readonly rules: string;
-  /** In ISO 8601. */
-  readonly notAfter: string;
-};
-
-/** `signature` is the armored output of `ssh-keygen -Y sign`. */
-export type Signed = { readonly name: string; readonly sshKey: string; readonly signature: string };
-
-export type Review = Signed & {
-  readonly verdict: 'justified' | 'unjustified';
-  readonly note: string;
-  /** Milliseconds since the epoch. */
-  readonly time: number;
-};
-
-export interface ApprovedAction {
-  readonly statement: Statement;
-  /** All signatures, including the requester's. */
-  readonly signatures: readonly Signed[];
-  /** The names of those who approved, which exclude the requester. */
-  readonly approvers: readonly string[];
-  /** The accounts that may see the action. */
-  readonly accounts: readonly AccountId[] | 'all';
-  /** Milliseconds since the epoch. */
-  readonly time: number;
-  readonly review?: Review;
-}
 
 /** The id of a row is that of its statement. Rows are never deleted. */
 export const actionTable = defineTable<ApprovedAction>({
@@ -64,19 +19,6 @@ export const actionTable = defineTable<ApprovedAction>({
   files: 'none',
   charges: 'none',
 });
-
-export const REQUEST_DAYS = 7;
-/** The clocks of the server and of an approver may differ by this much. */
-const SKEW_MS = 3_600_000;
-
-/** Returns why a request is not valid at `now`, or undefined. The requester can edit its date before anyone signs. */
-export function dateProblem({ notAfter }: Statement, now: number): string | undefined {
-  const left = Date.parse(notAfter) - now;
-  // The negation also refuses a date that cannot be parsed.
-  if (!(left >= 0)) return `This request expired at ${notAfter}.`;
-  if (left <= REQUEST_DAYS * DAY_MS + SKEW_MS) return undefined;
-  return `This request is valid for more than ${REQUEST_DAYS} days, until ${notAfter}.`;
-}
 
 export const REVIEW_DAYS = 30;
 

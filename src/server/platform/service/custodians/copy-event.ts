@@ -1,8 +1,8 @@
+import type { ApprovedAction } from '../../../../verify/approvals/actions.ts';
 import { accountTable, listAccounts } from '../../auth/accounts.ts';
 import type { Rows, RowsChange } from '../../database/rows-contract.ts';
 import { joinChanges } from '../../database/table.ts';
 import type { OperatorCall } from '../operator/operation.ts';
-import type { ApprovedAction } from './actions.ts';
 
 /**
  * Gives the accounts a copy of the call's event, if the call succeeds. For `all`, it returns conditions that make a commit

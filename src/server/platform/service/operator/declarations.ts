@@ -4,7 +4,7 @@
  * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause, including
  * through errors, counts and hashes.
  */
-import type { CoveredAction } from '../custodians/rules.ts';
+import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 
 /** One operator may see these alone. */
 export const openlyRevealed = {

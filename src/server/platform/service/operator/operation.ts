@@ -2,17 +2,14 @@
 import type { Call, Operation } from '../../../../base/aws/call.ts';
 import type { ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import type { StructureShape } from '../../../../base/aws/shape.ts';
-import { type AccountId, assertDefined, parseAccountId } from '../../../../base/ids.ts';
+import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import type { Json, JsonObject } from '../../../../base/text/json.ts';
+import type { ApprovedAction } from '../../../../verify/approvals/actions.ts';
+import type { CoveredAction, Rules } from '../../../../verify/approvals/rules.ts';
 import { OPERATOR_SERVICE } from '../../auth/authorizer.ts';
 import type { RowsChange } from '../../database/rows-contract.ts';
-import type { ApprovedAction } from '../custodians/actions.ts';
-import type { CoveredAction, Rules } from '../custodians/rules.ts';
 import { type Declaration, type DeclaredName, declarations } from './declarations.ts';
-
-/** The account under which the journal lists what operators do. No tenant can have it. */
-export const OPERATOR_ACCOUNT: AccountId = assertDefined(parseAccountId('999999999999'), 'account');
 
 export interface OperatorCall extends Call<RowsChange> {
   /** It is set if custodians approved the call. `commit` then also spends the request and journals its signatures. */
