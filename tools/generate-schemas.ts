@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { factsSchema } from '../src/custody/facts-file.ts';
-import { reportSchema } from '../src/server/custody/report/schema.ts';
+import { reportSchema } from '../src/server/custody/model/schema.ts';
 import { initSchema } from '../src/server/operator/init/schema.ts';
 import { decisionCaseSchema } from '../src/server/platform/auth/decision-case.ts';
 

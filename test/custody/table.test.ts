@@ -8,7 +8,7 @@ import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
 import { judge, type Question } from '../../src/custody/judge.ts';
 import { exposuresOfSubject } from '../../src/custody/table.ts';
-import { pathSteps, stepLines } from '../../src/server/custody/sentences.ts';
+import { pathSteps, stepLines } from '../../src/server/custody/words/proof-steps.ts';
 import { arrange, cluster, KEY, MATERIAL, OBJECT } from './arrangement.ts';
 import { custodyTable } from './cells.ts';
 

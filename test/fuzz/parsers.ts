@@ -28,7 +28,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'base/crypto/pkcs11-uri.ts',
     'custody/aws/judge/report.ts',
     'custody/facts-file.ts',
-    'server/custody/fail-if.ts',
+    'server/custody/rate/fail-if.ts',
     'keys/seal/file/',
     'verify/approvals/rules-file.ts',
     'server/orders/checks.ts',

@@ -9,7 +9,7 @@ import { parseCheckpoint, statementMessage } from '../../src/base/tlog/checkpoin
 import { TlogError } from '../../src/base/tlog/merkle.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
-import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/server/custody/report/checkpoint.ts';
+import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/server/custody/model/checkpoint.ts';
 import { unpackReport } from '../../src/server/custody/report/packed.ts';
 import {
   mergePages,

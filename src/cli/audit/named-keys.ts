@@ -6,7 +6,11 @@
 
 import { parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../server/custody/subject-name.ts';
+import {
+  abbreviatedKeyId,
+  isStoredAt,
+  normalizeSubject,
+} from '../../server/custody/subjects/subject-name.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
 import {
   type Envelope,

@@ -4,7 +4,7 @@ import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { abbreviatedKeyId } from '../../server/custody/subject-name.ts';
+import { abbreviatedKeyId } from '../../server/custody/subjects/subject-name.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

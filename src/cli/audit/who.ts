@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { EventCount } from '../../base/aws/shapes/lockholm.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
-import { PERSON_HELP } from '../../server/custody/person-name.ts';
-import { SUBJECT_HELP } from '../../server/custody/subject-name.ts';
+import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
+import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
 import { isOwnerCopy } from '../../server/platform/audit/contract.ts';
 import { parseEvent } from '../../server/platform/audit/entry.ts';
 import { summarize } from '../../server/platform/audit/event-summary.ts';

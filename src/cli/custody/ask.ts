@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../base/text/printable.ts';
 import { answerParagraphs, assumptions, levelStyles } from '../../custody/levels.ts';
-import { stepLines } from '../../server/custody/sentences.ts';
+import { stepLines } from '../../server/custody/words/proof-steps.ts';
 import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
 import { paragraph } from '../text-layout.ts';

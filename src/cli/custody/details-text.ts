@@ -1,7 +1,7 @@
 /** The output of `--details` for a subject: each question separately, the history of its key material, and its cost. */
 import { printable } from '../../base/text/printable.ts';
 import { questions } from '../../custody/judge.ts';
-import type { LineageReport, SubjectReport } from '../../server/custody/report/report.ts';
+import type { LineageReport, SubjectReport } from '../../server/custody/model/report.ts';
 import { exposureLines, origins, verdictWords } from '../../server/custody/report/words.ts';
 import { textTable, wrapText } from '../text-layout.ts';
 import { answersText } from './subject-text.ts';

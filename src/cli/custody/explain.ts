@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { ExplainCustodyResponse, Path, Question } from '../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyWords } from '../../server/custody/report/party-names.ts';
-import { stepLines } from '../../server/custody/sentences.ts';
+import { joinWords, partyWords } from '../../server/custody/words/party-names.ts';
+import { stepLines } from '../../server/custody/words/proof-steps.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';

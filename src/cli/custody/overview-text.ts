@@ -1,5 +1,6 @@
 /** All subjects at a glance. */
 
+import type { SubjectReport } from '../../server/custody/model/report.ts';
 import { findingsOf } from '../../server/custody/report/findings.ts';
 import {
   assumptionNotes,
@@ -7,9 +8,8 @@ import {
   costSentence,
   overviewOf,
 } from '../../server/custody/report/overview.ts';
-import { namesOf } from '../../server/custody/report/party-names.ts';
-import type { SubjectReport } from '../../server/custody/report/report.ts';
 import { shortName } from '../../server/custody/report/words.ts';
+import { namesOf } from '../../server/custody/words/party-names.ts';
 import { paragraph, section, textTable } from '../text-layout.ts';
 
 const LABEL_WIDTH = 8;

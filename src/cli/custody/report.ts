@@ -3,8 +3,14 @@ import type { Command } from 'commander';
 import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { printable } from '../../base/text/printable.ts';
-import { breachesOf, type Condition, ConditionError, parseCondition } from '../../server/custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../server/custody/html/page.ts';
+import type { Report } from '../../server/custody/model/report.ts';
+import {
+  breachesOf,
+  type Condition,
+  ConditionError,
+  parseCondition,
+} from '../../server/custody/rate/fail-if.ts';
 import {
   assumptionNotes,
   summaryWords,
@@ -12,7 +18,6 @@ import {
   worstParty,
 } from '../../server/custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../server/custody/report/packed.ts';
-import type { Report } from '../../server/custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../server/custody/report/signed.ts';
 import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';

@@ -1,7 +1,7 @@
 /** One subject on one screen: the answer for each of the main parties. */
 import { printable } from '../../base/text/printable.ts';
+import type { RatedParty, SubjectReport } from '../../server/custody/model/report.ts';
 import { askHint, shownAnswers } from '../../server/custody/report/overview.ts';
-import type { RatedParty, SubjectReport } from '../../server/custody/report/report.ts';
 import { aboutWords, shortName } from '../../server/custody/report/words.ts';
 import { type Target, withTarget } from '../command-line.ts';
 import { paragraph, textTable, wrapText } from '../text-layout.ts';

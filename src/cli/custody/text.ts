@@ -1,11 +1,10 @@
 /** Formats the custody report for a terminal. */
 
-import { witnessSentence } from '../../server/custody/report/checkpoint.ts';
+import { witnessSentence } from '../../server/custody/model/checkpoint.ts';
+import type { Report } from '../../server/custody/model/report.ts';
 import { crosswalk } from '../../server/custody/report/crosswalk.ts';
 import { legend, notices, receivers, validity } from '../../server/custody/report/footer.ts';
 import { COST_TITLE, groupAlike } from '../../server/custody/report/overview.ts';
-import { namesOf } from '../../server/custody/report/party-names.ts';
-import type { Report } from '../../server/custody/report/report.ts';
 import {
   assumedWords,
   before,
@@ -15,6 +14,7 @@ import {
   UNDECLARED,
   undeclared,
 } from '../../server/custody/report/words.ts';
+import { namesOf } from '../../server/custody/words/party-names.ts';
 import type { Target } from '../command-line.ts';
 import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';

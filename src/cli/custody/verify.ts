@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { parseVerifierKey } from '../../base/tlog/note.ts';
-import { checkpointAge } from '../../server/custody/report/checkpoint.ts';
+import { checkpointAge } from '../../server/custody/model/checkpoint.ts';
 import { withDistinctAliases } from '../../server/custody/report/overview.ts';
 import { packReport } from '../../server/custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../server/custody/report/signed.ts';

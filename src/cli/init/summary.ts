@@ -3,7 +3,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
-import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/seal-steps.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/words/seal-steps.ts';
 import { authorityKeyPath } from '../../server/operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { REQUEST_DAYS } from '../../server/platform/service/custodians/actions.ts';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { PERSON_HELP } from '../../server/custody/person-name.ts';
-import { SUBJECT_HELP } from '../../server/custody/subject-name.ts';
+import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
+import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';

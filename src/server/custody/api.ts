@@ -5,13 +5,13 @@ import type { Path } from '../../base/aws/shapes/lockholm.ts';
 import { validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
-import { withSetUp } from './api-set-up.ts';
-import { compareEncryption, toApiRating } from './compare.ts';
-import { SubjectError } from './report/found-subject.ts';
+import { compareEncryption, toApiRating } from './ask/compare.ts';
+import { SubjectError } from './collect/found-subject.ts';
+import type { ReporterParts } from './model/parts.ts';
 import { packReport } from './report/packed.ts';
-import type { ReporterParts } from './report/parts.ts';
 import { type ExplainedPath, Reporter } from './report/reporter.ts';
 import { signPage } from './report/signed.ts';
+import { withSetUp } from './suppose/api-set-up.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;

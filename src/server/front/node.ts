@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
-import { recordNodeHost } from '../custody/node-hosts.ts';
+import { recordNodeHost } from '../custody/collect/node-hosts.ts';
 import type { NodeHistory } from '../log/history/node-history.ts';
 import { machineOf } from '../operator/custody/machine.ts';
 import type { NodeFacts } from '../platform/database/nodes.ts';

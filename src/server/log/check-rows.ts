@@ -2,7 +2,7 @@
 
 import { DAY_MS } from '../../base/clock.ts';
 import { repeat, repeatSerially } from '../../base/scheduling/repeat.ts';
-import { declarationTable } from '../custody/declarations.ts';
+import { declarationTable } from '../custody/records/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import type { Leader } from '../platform/database/leader.ts';

@@ -1,7 +1,7 @@
 /** This subsystem covers the whole server: its status, clock and settings, accounts, custodians and custody reports. */
 
-import { declarationTable } from '../custody/declarations.ts';
-import { nodeHostTable } from '../custody/node-hosts.ts';
+import { nodeHostTable } from '../custody/collect/node-hosts.ts';
+import { declarationTable } from '../custody/records/declarations.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import { consoleKeyTable } from '../platform/auth/console-sessions.ts';

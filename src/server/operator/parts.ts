@@ -5,7 +5,7 @@ import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import type { BackupStatus } from '../backup/status.ts';
-import type { Declared } from '../custody/declarations.ts';
+import type { Declared } from '../custody/records/declarations.ts';
 import type { ServerTree } from '../log/tree/tree.ts';
 import type { Ledger } from '../platform/api/ledger.ts';
 import type { Journal } from '../platform/audit/contract.ts';

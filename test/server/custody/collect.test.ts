@@ -6,7 +6,7 @@ import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/custody/text.ts';
 import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsm-facts.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
-import type { ReportPage } from '../../../src/server/custody/report/report.ts';
+import type { ReportPage } from '../../../src/server/custody/model/report.ts';
 import { recordExport, recordExportReceipt } from '../../../src/server/services/kms/export-receipts.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { ACCOUNT, startKms, type TestKms } from '../../support/kms.ts';

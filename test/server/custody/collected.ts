@@ -3,8 +3,8 @@
 import { keyArn, newKeyId, type Region } from '../../../src/base/ids.ts';
 import { type HsmCluster, type HsmFacts, noHsms } from '../../../src/server/custody/collect/hsm-facts.ts';
 import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/collect/sources.ts';
-import type { Declared } from '../../../src/server/custody/declarations.ts';
-import type { ReporterParts } from '../../../src/server/custody/report/parts.ts';
+import type { ReporterParts } from '../../../src/server/custody/model/parts.ts';
+import type { Declared } from '../../../src/server/custody/records/declarations.ts';
 import { Reporter } from '../../../src/server/custody/report/reporter.ts';
 import { joinChanges, untypedTable } from '../../../src/server/platform/database/table.ts';
 import { keyRowId } from '../../../src/server/services/kms/key.ts';

@@ -5,8 +5,12 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
-import type { Declaration, Declared, DeclaredSince } from '../../../src/server/custody/declarations.ts';
-import { changedDeclaration, declarationsIn } from '../../../src/server/custody/declarations.ts';
+import type {
+  Declaration,
+  Declared,
+  DeclaredSince,
+} from '../../../src/server/custody/records/declarations.ts';
+import { changedDeclaration, declarationsIn } from '../../../src/server/custody/records/declarations.ts';
 import { unpackReport } from '../../../src/server/custody/report/packed.ts';
 import { alone, both } from '../../custody/verdicts.ts';
 import { lockholm } from '../../support/command-line.ts';

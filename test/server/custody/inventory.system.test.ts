@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
-import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/inventory.ts';
+import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/records/inventory.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { root } from '../../system/clients/environment.ts';

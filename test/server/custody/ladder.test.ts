@@ -16,9 +16,9 @@ import {
 import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
 import { answerOf, MAX_WORDS } from '../../../src/server/custody/ask/ask.ts';
-import { Ladder } from '../../../src/server/custody/ask/ladder.ts';
-import { groupOfParty, mainParties } from '../../../src/server/custody/ask/main-parties.ts';
-import { breachesOf, parseCondition } from '../../../src/server/custody/fail-if.ts';
+import { breachesOf, parseCondition } from '../../../src/server/custody/rate/fail-if.ts';
+import { Ladder } from '../../../src/server/custody/rate/ladder.ts';
+import { groupOfParty, mainParties } from '../../../src/server/custody/rate/main-parties.ts';
 import { NOW } from '../../custody/arrangement.ts';
 import { positiveFact, randomFacts } from '../../custody/random-facts.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';

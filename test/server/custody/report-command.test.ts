@@ -15,8 +15,8 @@ import { reportText } from '../../../src/cli/custody/text.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
 import { judge } from '../../../src/custody/judge.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
+import { reportSchema } from '../../../src/server/custody/model/schema.ts';
 import { packReport, unpackReport } from '../../../src/server/custody/report/packed.ts';
-import { reportSchema } from '../../../src/server/custody/report/schema.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 let server: RunningServer;

@@ -4,7 +4,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { rootArn } from '../../../src/base/ids.ts';
-import type { Declared } from '../../../src/server/custody/declarations.ts';
+import type { Declared } from '../../../src/server/custody/records/declarations.ts';
 import { declarationsFor } from '../../../src/server/custody/tenant/declarations.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { recordExport } from '../../../src/server/services/kms/export-receipts.ts';

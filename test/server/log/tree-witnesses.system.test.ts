@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { signatureLine, verifierKey } from '../../../src/base/tlog/note.ts';
 import { checkpointLines } from '../../../src/cli/audit/checkpoint.ts';
-import { describeLog } from '../../../src/server/custody/report/checkpoint.ts';
+import { describeLog } from '../../../src/server/custody/model/checkpoint.ts';
 import { HistoryFile } from '../../../src/server/log/history/history-file.ts';
 import { describeCheckpoint } from '../../../src/server/log/operations/tree.ts';
 import type { TreeParts } from '../../../src/server/log/tree/parts.ts';

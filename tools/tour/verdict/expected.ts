@@ -7,7 +7,7 @@ import { cellText } from '../../../src/custody/answers.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody/facts.ts';
 import { judge } from '../../../src/custody/judge.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
-import type { SubjectReport } from '../../../src/server/custody/report/report.ts';
+import type { SubjectReport } from '../../../src/server/custody/model/report.ts';
 
 const TOUR = 'the tour';
 /** The actor that can read the data folder's disk and nothing else. */

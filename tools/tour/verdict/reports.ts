@@ -1,6 +1,7 @@
 /** `lockholm custody report` of the running server. */
+
+import type { Report, RowReport, SubjectReport } from '../../../src/server/custody/model/report.ts';
 import { unpackReport } from '../../../src/server/custody/report/packed.ts';
-import type { Report, RowReport, SubjectReport } from '../../../src/server/custody/report/report.ts';
 import { lockholm } from '../server.ts';
 
 export async function reportOf(data: string): Promise<Report> {

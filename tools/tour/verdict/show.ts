@@ -1,8 +1,8 @@
 /** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
 
 import { type CompareEncryptionResponse, wayIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { wayNames } from '../../../src/server/custody/way-words.ts';
-import { ways } from '../../../src/server/custody/ways.ts';
+import { wayNames } from '../../../src/server/custody/suppose/way-words.ts';
+import { ways } from '../../../src/server/custody/suppose/ways.ts';
 import { line, paragraph, table } from '../screen.ts';
 import type { Result } from './check.ts';
 

@@ -15,7 +15,7 @@ export const tokenKinds = [
 ] as const;
 export type TokenKind = (typeof tokenKinds)[number];
 
-/** The members of the domain state that are keys. Like token kinds, each needs an entry in server/custody/inventory.ts. */
+/** The members of the domain state that are keys. Like token kinds, each needs an entry in server/custody/records/inventory.ts. */
 export type DomainSecret = Exclude<
   keyof DomainState,
   'epoch' | 'isDev' | 'rulesSerial' | 'sealGeneration' | 'hasRowLog'

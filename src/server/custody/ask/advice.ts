@@ -11,15 +11,15 @@ import type { Judged } from '../../../custody/judge.ts';
 import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../../../custody/names.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
 import { isPresent } from '../collect/key-history.ts';
-import type { CollectedEvidence } from '../report/evidence.ts';
-import type { FoundSubject } from '../report/found-subject.ts';
-import { joinWords } from '../report/party-names.ts';
-import type { Rating } from '../report/report.ts';
-import type { FoundActors } from './find-actors.ts';
-import { Ladder, withFacts } from './ladder.ts';
-import { groupOfActor, isProviderOrGovernment, sameActorIn } from './main-parties.ts';
-import { ratingOf } from './rating.ts';
+import type { Rating } from '../model/report.ts';
+import type { FoundActors } from '../rate/find-actors.ts';
+import { Ladder, withFacts } from '../rate/ladder.ts';
+import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
+import { ratingOf } from '../rate/rating.ts';
+import { joinWords } from '../words/party-names.ts';
+import type { CollectedEvidence } from './evidence.ts';
 import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, type Situation } from './remedies.ts';
 
 export interface Advice {

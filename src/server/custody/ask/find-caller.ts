@@ -5,11 +5,11 @@ import { listAccounts } from '../../platform/auth/accounts.ts';
 import { userOrRoleArn } from '../../platform/auth/caller-sets.ts';
 import { entityTable, idPrefixes } from '../../platform/auth/directory/entity.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { SubjectError } from '../collect/found-subject.ts';
 import type { NamedCaller } from '../collect/question.ts';
 import type { Sources } from '../collect/sources.ts';
-import { isPerson, type Person, parsePerson } from '../person-name.ts';
-import { SubjectError } from '../report/found-subject.ts';
-import { isActorKind } from './find-actors.ts';
+import { isActorKind } from '../rate/find-actors.ts';
+import { isPerson, type Person, parsePerson } from '../subjects/person-name.ts';
 
 /**
  * Returns undefined if `who` is another kind of name. Rejects with SubjectError if the user or role does not exist,

@@ -14,15 +14,15 @@ import {
 import { isOnYourMachine } from '../../../custody/set-up-words.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
-import { trackedSecrets } from '../inventory.ts';
-import { soleHolderAdvice } from '../report/assumptions.ts';
-import type { FoundSubject } from '../report/found-subject.ts';
-import { TAKE_RECOVERY_FOLDER } from '../seal-steps.ts';
-import { type Audience, describeWay, hsmPlace } from '../way-words.ts';
-import { type Way, wayNamed, ways } from '../ways.ts';
-import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
+import { soleHolderAdvice } from '../model/assumptions.ts';
+import { trackedSecrets } from '../records/inventory.ts';
+import { type Audience, describeWay, hsmPlace } from '../suppose/way-words.ts';
+import { type Way, wayNamed, ways } from '../suppose/ways.ts';
+import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
+import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 import { closeSeal } from './seal-remedy.ts';
 
 export interface Remedy {

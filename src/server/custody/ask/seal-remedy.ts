@@ -6,7 +6,7 @@ import { SEAL, SLOT_HOLDERS } from '../../../custody/names.ts';
 import { slotHolderFacts } from '../collect/machine.ts';
 import { machinesOf } from '../collect/nodes.ts';
 import type { Machine } from '../collect/sources.ts';
-import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../seal-steps.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../words/seal-steps.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/operate/several-nodes.md#change-the-seal.';

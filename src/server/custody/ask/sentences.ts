@@ -8,10 +8,11 @@ import { isYes, levelOf } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath } from '../collect/access-path.ts';
-import { ONLY_IN_LOG } from '../report/checkpoint.ts';
-import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../report/party-names.ts';
-import { pathOf, type Standing } from './ladder.ts';
-import { groupOfActor, groupOfParty, memberName, nameOfActor } from './main-parties.ts';
+import { ONLY_IN_LOG } from '../model/checkpoint.ts';
+import { pathOf, type Standing } from '../rate/ladder.ts';
+import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../rate/main-parties.ts';
+import { hasCiphertext, isUnseen, whomWords } from '../rate/rating.ts';
+import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
 import {
   allSteps,
   decidingStep,
@@ -21,7 +22,6 @@ import {
   pathPhrase,
   placeWords,
 } from './path-phrase.ts';
-import { hasCiphertext, isUnseen, whomWords } from './rating.ts';
 
 const MAX_NAMES = 1;
 

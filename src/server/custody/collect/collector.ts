@@ -10,7 +10,7 @@ import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Disk } from '../../services/ec2/index.ts';
-import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
+import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';

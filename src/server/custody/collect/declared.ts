@@ -13,7 +13,7 @@ import {
   OWNER,
   SEAL,
 } from '../../../custody/names.ts';
-import type { Declared } from '../declarations.ts';
+import type { Declared } from '../records/declarations.ts';
 import type { Machine } from './sources.ts';
 
 const isFactName = (name: string): name is FactName => Object.hasOwn(vocabulary, name);

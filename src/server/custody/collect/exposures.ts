@@ -10,7 +10,7 @@ import {
   OPERATOR,
 } from '../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL } from '../../../custody/names.ts';
-import type { DeclaredSince } from '../declarations.ts';
+import type { DeclaredSince } from '../records/declarations.ts';
 import { checkDeclarations, declaredFacts, type KnownNames, THIS } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
 import { People, SERVER_ROLES } from './people.ts';

@@ -2,7 +2,7 @@
 
 import { DAY_MS } from '../../../base/clock.ts';
 import { DATABASE } from '../../../custody/names.ts';
-import type { Declared } from '../declarations.ts';
+import type { Declared } from '../records/declarations.ts';
 import type { People } from './people.ts';
 import type { KnownBackup, Machine, NodeHost } from './sources.ts';
 

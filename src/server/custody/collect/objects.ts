@@ -23,7 +23,7 @@ import {
   versionTable,
   worstOf,
 } from '../../services/s3/index.ts';
-import { lastStored, listErasures } from '../erasures.ts';
+import { lastStored, listErasures } from '../records/erasures.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import type { EarlierBucket, EarlierMaterial } from './question.ts';

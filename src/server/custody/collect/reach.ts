@@ -28,8 +28,8 @@ import {
 } from '../../platform/auth/directory/entity.ts';
 import { CallerPermissions } from '../../platform/auth/permissions.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { SubjectError } from '../report/found-subject.ts';
 import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
+import { SubjectError } from './found-subject.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import { Issued, originOf } from './issued.ts';
 import { NodeIndex } from './node-index.ts';

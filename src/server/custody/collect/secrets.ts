@@ -12,7 +12,7 @@ import {
   SESSION_KEY,
   unlockName,
 } from '../../../custody/names.ts';
-import { type TrackedKind, trackedSecrets } from '../inventory.ts';
+import { type TrackedKind, trackedSecrets } from '../records/inventory.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import { type ClusterWithMaterial, kmsUser } from './hsm.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';

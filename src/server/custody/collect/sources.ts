@@ -8,7 +8,7 @@ import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { ApprovedAction } from '../../platform/service/custodians/actions.ts';
-import type { Declared, DeclaredSince } from '../declarations.ts';
+import type { Declared, DeclaredSince } from '../records/declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
 /** The secrets that files of the settings can have, other than the seal. */

@@ -4,6 +4,7 @@ import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockhol
 import { type Html, html } from '../../../custody/escape.ts';
 import { rowSpanOf } from '../../../custody/levels.ts';
 import { setUpWords } from '../../../custody/set-up-words.ts';
+import type { SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
   assumptionNotes,
@@ -12,9 +13,8 @@ import {
   type OverviewRow,
   overviewOf,
 } from '../report/overview.ts';
-import { namesOf } from '../report/party-names.ts';
-import type { SubjectReport } from '../report/report.ts';
 import { shortName } from '../report/words.ts';
+import { namesOf } from '../words/party-names.ts';
 import { ratingCell } from './subject.ts';
 
 /** Renders the ways to encrypt, with equal cells merged. */

@@ -3,12 +3,11 @@
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/escape.ts';
 import { answerParagraphs } from '../../../custody/levels.ts';
+import type { Report } from '../model/report.ts';
 import { crosswalk } from '../report/crosswalk.ts';
-import { declarationWords, nameWords } from '../report/declaration-words.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { groupAlike } from '../report/overview.ts';
-import type { Report } from '../report/report.ts';
 import {
   arrangementLabel,
   assumedWords,
@@ -18,6 +17,7 @@ import {
   supposition,
   UNDECLARED,
 } from '../report/words.ts';
+import { declarationWords, nameWords } from '../words/declaration-words.ts';
 import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
 import { style } from './style.ts';

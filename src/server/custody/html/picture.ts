@@ -3,11 +3,11 @@
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/escape.ts';
 import { compareLevels } from '../../../custody/levels.ts';
-import { Ladder, pathOf } from '../ask/ladder.ts';
-import { mainParties, nameOfActor } from '../ask/main-parties.ts';
-import { capitalize, joinWords, partyWords } from '../report/party-names.ts';
-import type { SubjectReport } from '../report/report.ts';
-import { pathSteps } from '../sentences.ts';
+import type { SubjectReport } from '../model/report.ts';
+import { Ladder, pathOf } from '../rate/ladder.ts';
+import { mainParties, nameOfActor } from '../rate/main-parties.ts';
+import { capitalize, joinWords, partyWords } from '../words/party-names.ts';
+import { pathSteps } from '../words/proof-steps.ts';
 
 /** Returns one picture for each different path of the main parties, the easiest first. `what` labels the data. */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {

@@ -3,13 +3,13 @@
 import { type Html, html } from '../../../custody/escape.ts';
 import { questions } from '../../../custody/judge.ts';
 import { levelOfVerdict } from '../../../custody/levels.ts';
-import type { Figure } from '../cost.ts';
+import type { Figure } from '../model/cost.ts';
+import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
-import { actorWords, capitalize, namesOf, partyWords } from '../report/party-names.ts';
-import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
 import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
-import { thing } from '../sentences.ts';
+import { actorWords, capitalize, namesOf, partyWords } from '../words/party-names.ts';
+import { thing } from '../words/proof-steps.ts';
 import { pathPictures } from './picture.ts';
 
 interface SectionOptions {

@@ -8,12 +8,12 @@ import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
 import { declaredFacts } from '../collect/declared.ts';
 import type { KnownBackup } from '../collect/sources.ts';
-import { allPrices, classicCosts } from '../cost.ts';
-import { assumptionsOf } from './assumptions.ts';
-import { describeLog } from './checkpoint.ts';
+import { assumptionsOf } from '../model/assumptions.ts';
+import { describeLog } from '../model/checkpoint.ts';
+import { allPrices, classicCosts } from '../model/cost.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from '../model/report.ts';
 import { custodianNotes } from './custodian-notes.ts';
-import type { ReporterParts } from './parts.ts';
-import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from './report.ts';
 
 export async function assemblePage(
   parts: ReporterParts,

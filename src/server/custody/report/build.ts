@@ -9,20 +9,20 @@ import { exposuresOfSubject } from '../../../custody/table.ts';
 import { verdictGroupOf } from '../../../custody/verdict-group.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { isToBeDeleted, sameMaterial } from '../../services/kms/index.ts';
-import { type Evidence, Ladder } from '../ask/ladder.ts';
-import { rateEverybody } from '../ask/rating.ts';
 import type { Collected } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
 import type { HsmFacts } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { clusterState, keyStateNow } from '../collect/key-use.ts';
-import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../cost.ts';
-import { declareLaw } from './assumptions.ts';
-import { diskState } from './disk-subjects.ts';
+import { declareLaw } from '../model/assumptions.ts';
+import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../model/cost.ts';
+import type { ArrangementName, LineageReport, SubjectReport } from '../model/report.ts';
+import { type Evidence, Ladder } from '../rate/ladder.ts';
+import { rateEverybody } from '../rate/rating.ts';
+import { diskState } from '../subjects/disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
-import type { FoundSubject } from './found-subject.ts';
 import { notesOf } from './notes.ts';
 import { type Group, withExposures } from './packed.ts';
-import type { ArrangementName, LineageReport, SubjectReport } from './report.ts';
 
 export interface BuildParts {
   readonly rows: Rows;

@@ -9,13 +9,13 @@ import { isSafe, type Level } from '../../../custody/levels.ts';
 import { SEAL_SERVICE } from '../../../custody/names.ts';
 import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { THIEF } from '../collect/thief.ts';
-import { wayNamed } from '../ways.ts';
-import { newClusters } from '../what-if.ts';
-import type { FoundSubject } from './found-subject.ts';
-import { joinWords } from './party-names.ts';
+import { wayNamed } from '../suppose/ways.ts';
+import { newClusters } from '../suppose/what-if.ts';
+import { joinWords } from '../words/party-names.ts';
 import { ASSUMES } from './words.ts';
 
 /** Returns the caveats of an answer at this level. A way to encrypt has no data yet that an order could have reached. */

@@ -1,5 +1,5 @@
 /** Common key arrangements: the popular claim about each, AWS's statement, and what is true of Lockholm. */
-import type { ArrangementName } from './report.ts';
+import type { ArrangementName } from '../model/report.ts';
 
 export interface CrosswalkRow {
   readonly arrangement: ArrangementName;

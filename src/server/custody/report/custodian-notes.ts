@@ -11,8 +11,8 @@ import { weakestQuorum } from '../collect/custodians.ts';
 import { machinesOf } from '../collect/nodes.ts';
 import type { People } from '../collect/people.ts';
 import type { Credentials, Machine, Sources } from '../collect/sources.ts';
-import { exposedAfterRotation } from '../seal-exposures.ts';
-import { joinWords, partyWords } from './party-names.ts';
+import { joinWords, partyWords } from '../words/party-names.ts';
+import { exposedAfterRotation } from '../words/seal-exposures.ts';
 
 const LISTED = 3;
 

@@ -1,6 +1,6 @@
 /** The periods in which a party could have copied key material. */
 import type { FactOf } from '../../../custody/facts.ts';
-import type { Exposure } from './report.ts';
+import type { Exposure } from '../model/report.ts';
 
 /** Returns the periods for each material and party. Periods that overlap or touch are merged. */
 export function exposuresOf(all: readonly FactOf<'ever'>[]): readonly Exposure[] {

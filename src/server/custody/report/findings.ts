@@ -12,8 +12,8 @@ import {
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import { THIEF } from '../collect/thief.ts';
-import { joinWords, namesOf, partyWords } from './party-names.ts';
-import { diskStates, type SubjectReport } from './report.ts';
+import { diskStates, type SubjectReport } from '../model/report.ts';
+import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
 import { shortName } from './words.ts';
 
 export interface Finding {

@@ -1,7 +1,7 @@
 /** The legend and closing notices, shared by the HTML and terminal reports. */
 import { assumptions, levelStyles, levels, levelWords } from '../../../custody/levels.ts';
-import { witnessSentence } from './checkpoint.ts';
-import type { Report } from './report.ts';
+import { witnessSentence } from '../model/checkpoint.ts';
+import type { Report } from '../model/report.ts';
 import { received } from './words.ts';
 
 export const legend = levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const);

@@ -9,13 +9,13 @@ import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts'
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf, mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { isImportersOnly } from '../collect/materials.ts';
-import { declareCommand, soleHolderAdvice } from './assumptions.ts';
-import { diskNotes } from './disk-subjects.ts';
-import type { FoundSubject } from './found-subject.ts';
+import { declareCommand, soleHolderAdvice } from '../model/assumptions.ts';
+import { diskNotes } from '../subjects/disk-subjects.ts';
 import { ASSUMES } from './words.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */

@@ -3,7 +3,7 @@
 import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../custody/levels.ts';
-import type { RatedParty, Report, SubjectReport } from './report.ts';
+import type { RatedParty, Report, SubjectReport } from '../model/report.ts';
 import { ASSUMES, arrangementWords } from './words.ts';
 
 export const COST_HEAD = 'a month on AWS';

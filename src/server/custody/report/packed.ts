@@ -2,9 +2,10 @@
  * The JSON form of the report (schemas/custody-report.json), which stores shared data once. 10,000 keys of one kind
  * have the same table, and differ only in names, times and history.
  */
-import { Ladder } from '../ask/ladder.ts';
-import { rateEverybody } from '../ask/rating.ts';
-import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from './report.ts';
+
+import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
+import { Ladder } from '../rate/ladder.ts';
+import { rateEverybody } from '../rate/rating.ts';
 
 /** The part of a row that all subjects of a group share. */
 type SharedRow = Omit<RowReport, 'exposed'>;

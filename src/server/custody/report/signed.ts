@@ -5,10 +5,10 @@ import { isObject } from '../../../base/text/json.ts';
 import { isStatementSigned, openCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/merkle.ts';
 import type { VerifierKey } from '../../../base/tlog/note.ts';
-import { mergedAssumptions } from './assumptions.ts';
-import type { ReportTree } from './checkpoint.ts';
+import { mergedAssumptions } from '../model/assumptions.ts';
+import type { ReportTree } from '../model/checkpoint.ts';
+import type { Report } from '../model/report.ts';
 import { type PackedReport, unpackReport } from './packed.ts';
-import type { Report } from './report.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
 /** Cursors do not expire, so without this limit a report could be continued much later. */

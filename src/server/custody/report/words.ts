@@ -2,11 +2,11 @@
 
 import type { Question } from '../../../custody/judge.ts';
 import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
-import { missingOptions } from './assumptions.ts';
+import type { SubjectKind } from '../collect/found-subject.ts';
+import { missingOptions } from '../model/assumptions.ts';
+import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
+import { namesOf } from '../words/party-names.ts';
 import { exposedText } from './exposure.ts';
-import type { SubjectKind } from './found-subject.ts';
-import { namesOf } from './party-names.ts';
-import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from './report.ts';
 
 /** Returns the level of one of the three questions. A government includes your own parties here. */
 export const verdictWords = (question: Question, cells: RowReport['cells']): string =>

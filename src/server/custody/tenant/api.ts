@@ -5,20 +5,19 @@ import type { AccountId } from '../../../base/ids.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
-import { toReader } from '../compare.ts';
-import { listKeyDependents } from '../key-dependents.ts';
+import { toReader } from '../ask/compare.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import type { SubjectReport } from '../model/report.ts';
 import { delayedNoticeCaveats } from '../report/caveats.ts';
-import { declarationWords } from '../report/declaration-words.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumptionNotes } from '../report/overview.ts';
-import type { ReporterParts } from '../report/parts.ts';
-import { partyWords } from '../report/party-names.ts';
-import type { SubjectReport } from '../report/report.ts';
 import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
-
-import { wayNames } from '../way-words.ts';
-import { wayNamed } from '../ways.ts';
+import { listKeyDependents } from '../subjects/key-dependents.ts';
+import { wayNames } from '../suppose/way-words.ts';
+import { wayNamed } from '../suppose/ways.ts';
+import { declarationWords } from '../words/declaration-words.ts';
+import { partyWords } from '../words/party-names.ts';
 
 /** `sources` MUST be the view of `account`. */
 export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {

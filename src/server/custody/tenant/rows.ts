@@ -5,7 +5,7 @@ import type { ScanOptions } from '../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { Table } from '../../platform/database/table.ts';
 import { bucketTable } from '../../services/s3/index.ts';
-import { encryptedTypes } from '../report/resource-subjects.ts';
+import { encryptedTypes } from '../subjects/resource-subjects.ts';
 
 /** A row's owner is named by the start of its id, by its member `account`, or by the bucket that starts its id. */
 type Ownership = 'id' | 'member' | 'bucket' | 'server';

@@ -18,10 +18,10 @@ import { lineageIds } from '../../services/kms/index.ts';
 import { bucketsByAccount } from '../../services/s3/index.ts';
 import { type ClusterParts, Clusters } from '../collect/clusters.ts';
 import type { Collected } from '../collect/collector.ts';
+import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { originOf } from '../collect/issued.ts';
-import { type Declared, missingDeclarations } from '../declarations.ts';
-import { type FoundSubject, SubjectError } from '../report/found-subject.ts';
-import type { ReporterParts } from '../report/parts.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { type Declared, missingDeclarations } from '../records/declarations.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';
 

@@ -4,9 +4,9 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
+import type { Permitted } from '../ask/who-can.ts';
 import type { ClusterParts } from '../collect/clusters.ts';
-import type { Permitted } from '../collect/who-can.ts';
-import type { ReporterParts } from '../report/parts.ts';
+import type { ReporterParts } from '../model/parts.ts';
 
 /** The members that a tenant's view or a question adds. */
 type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';

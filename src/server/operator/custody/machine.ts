@@ -14,7 +14,7 @@ import { hasKeyInClearIn, openingSlots, otherSeals, type SealState } from '../..
 import { type BackupRecord, listBackups } from '../../backup/record.ts';
 import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
-import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/seal-steps.ts';
+import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/words/seal-steps.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';

@@ -18,7 +18,7 @@ type OpenSetting = {
       : never;
 }[keyof Settings];
 
-/** `collected` means that other collectors cover the file: see server/custody/inventory.ts. */
+/** `collected` means that other collectors cover the file: see server/custody/records/inventory.ts. */
 type Entry = FileSecret | 'no file' | 'public' | 'collected' | { readonly harmless: string };
 
 const tlsKey = {

@@ -3,8 +3,8 @@
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { replacedWarnings } from '../../backup/recover/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
-import { declarationsIn } from '../../custody/declarations.ts';
-import { withNodes } from '../../custody/node-hosts.ts';
+import { withNodes } from '../../custody/collect/node-hosts.ts';
+import { declarationsIn } from '../../custody/records/declarations.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
 import { gapWarnings } from '../../log/history/gaps.ts';

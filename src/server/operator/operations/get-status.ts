@@ -10,7 +10,7 @@ import {
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { hasKeyInClearIn, sealShape } from '../../../keys/seal/state.ts';
 import { backupStatusShape } from '../../backup/status.ts';
-import type { Declared } from '../../custody/declarations.ts';
+import type { Declared } from '../../custody/records/declarations.ts';
 import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { JobStatus } from '../../platform/database/nodes.ts';

@@ -63,7 +63,7 @@ export interface TableDefinition<Row> {
   readonly name: TableName;
   /** The first schema version that has the table. A Lockholm that knows only older ones refuses the database. */
   readonly sinceSchema: number;
-  /** The entry of server/custody/inventory.ts for the secret in each row. An encrypted value has a `data-key`. */
+  /** The entry of server/custody/records/inventory.ts for the secret in each row. An encrypted value has a `data-key`. */
   readonly secret: RowSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';

@@ -9,7 +9,7 @@ import { folderRepository } from '../../../../src/server/backup/repository/folde
 import { copyName } from '../../../../src/server/backup/repository/repository.ts';
 import { verifyRepository } from '../../../../src/server/backup/verify.ts';
 import { blockPath } from '../../../../src/server/backup/volumes/capture.ts';
-import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/inventory.ts';
+import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/records/inventory.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { blockOf } from '../../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';

@@ -1,0 +1,127 @@
+/** Compares the ways to encrypt, by judging a new key of each kind with the facts of this server. */
+
+import {
+  type Rating as ApiRating,
+  type CompareEncryptionResponse,
+  partyGroupValues,
+  type Reader,
+  type WayId,
+  wayIdValues,
+} from '../../../base/aws/shapes/lockholm.ts';
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
+import { isSafe, isYes, type Level } from '../../../custody/levels.ts';
+import { prices } from '../../../custody/prices.ts';
+import { isUndeclared } from '../../../custody/set-up-words.ts';
+import { Collector } from '../collect/collector.ts';
+import { EXPORT_HOURS } from '../model/cost.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import type { RatedParty, Rating } from '../model/report.ts';
+import { Ladder } from '../rate/ladder.ts';
+import { mainParties, sameActorIn } from '../rate/main-parties.ts';
+import { rateParty, ratingOf } from '../rate/rating.ts';
+import { type Audience, audienceOf, describeWay } from '../suppose/way-words.ts';
+import { wayName, waySubject, ways } from '../suppose/ways.ts';
+import { collectEvidence } from './evidence.ts';
+
+const SUPPOSED = [
+  'Each key is new, and only your own account may use it. You have the only other copy of a key that you bring.',
+  'HSMs are unlocked, and their secrets were never saved on the machine of the server or of the HSMs.',
+  'Whoever has no declared law is under every law.',
+  `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
+];
+
+export const toApiRating = ({ level, answer, how }: Rating): ApiRating => ({
+  Level: level,
+  Answer: answer,
+  How: how,
+});
+
+export const toReader = (party: RatedParty): Reader => ({
+  Actor: party.actor,
+  Name: party.name,
+  Role: party.role,
+  Group: party.group,
+  IsMain: party.isMain,
+  ...toApiRating(party),
+});
+
+/** One party's answers for all ways, in their order. */
+interface Column extends RatedParty {
+  readonly ratings: readonly Rating[];
+}
+
+/** The operator's comparison is that of the first account. */
+export async function compareEncryption(sources: ReporterParts): Promise<CompareEncryptionResponse> {
+  const account = sources.viewer ?? FIRST_ACCOUNT;
+  const collector = await Collector.open(sources);
+  const ladders = await Array.fromAsync(wayIdValues, async (id) => {
+    const found = waySubject(id, account, sources.now());
+    return new Ladder(await collectEvidence(sources, collector, found), found.subject);
+  });
+  const columns = columnsOf(ladders);
+  const audience = await audienceOf(sources, account, collector.machine);
+  return {
+    Account: account,
+    SetUp: audience.setUp,
+    Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
+    Ways: wayIdValues.map((id, row) => {
+      const { name, about, steps } = describeWay(id, audience);
+      return {
+        Id: id,
+        Subject: wayName(id),
+        Name: name,
+        About: about,
+        Steps: steps,
+        MonthlyCents: Math.round(ways[id].usd * 100),
+        Ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []).map(toApiRating),
+      };
+    }),
+    Conclusion: conclusionOf(columns, audience),
+    Supposed: SUPPOSED,
+    Warnings: collector.warnings,
+  };
+}
+
+/** Some parties exist only for some ways. Strangers get a column only if it says something else than No. */
+function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
+  const columns = new Map<string, Column>();
+  for (const ladder of ladders)
+    for (const actor of mainParties(ladder.judged)) {
+      if (columns.has(actor.id)) continue;
+      const ratings = ladders.map((each, row) => {
+        const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
+        // The last way does not remove the risk of a break-in, but moves it.
+        const isMoved = wayIdValues[row] === 'own-server' && ['intruder', 'thief'].includes(actor.kind);
+        return isMoved && isYes(rating.level) ? { ...rating, how: 'on your own machine' } : rating;
+      });
+      columns.set(actor.id, { ...rateParty(ladder, actor, true), ratings });
+    }
+  return [...columns.values()]
+    .filter(({ group, ratings }) => group !== 'strangers' || ratings.some(({ level }) => level !== 'no'))
+    .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+}
+
+/** Names the easiest way that keeps the provider and all governments out while the data is in use. */
+function conclusionOf(columns: readonly Column[], audience: Audience): string {
+  if (isUndeclared(audience.setUp))
+    return 'Who runs this server is not declared yet. Until it is, the answers assume the worst: a provider runs it, and every government can order that provider.';
+  const nameOf = (id: WayId) => describeWay(id, audience).name;
+  const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
+  const firstWay = (holds: (level: Level) => boolean) =>
+    wayIdValues.find(
+      (id, row) =>
+        id !== 'own-hsms-disconnected' &&
+        asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
+    );
+  const [safe, keepsKey] = [firstWay(isSafe), firstWay((level) => level === 'for-now' || isSafe(level))];
+  if (safe === undefined)
+    return 'With this set-up, no way is known to keep the provider and governments out.';
+  if (safe === wayIdValues[0])
+    return 'No provider or government can read your data without you, even if you only tick the box. What remains is an intruder or a thief.';
+  const guard = safe === 'own-server' ? ', and guard that machine' : '';
+  const partly =
+    keepsKey && keepsKey !== safe
+      ? ` A smaller step, “${nameOf(keepsKey)}”, keeps the key from them, but not the data.`
+      : '';
+  return `To keep the provider and governments from reading without you, choose “${nameOf(safe)}”${guard}.${partly}`;
+}

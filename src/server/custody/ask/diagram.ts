@@ -1,0 +1,161 @@
+/** Turns the proofs of an answer into graphs, which show how far the actor gets and where a remedy cuts in. */
+
+import type { Diagram, DiagramNode, NodeKind } from '../../../base/aws/shapes/lockholm.ts';
+import type { Actor } from '../../../custody/actors.ts';
+import { prove, type Step } from '../../../custody/explain.ts';
+import { questions } from '../../../custody/judge.ts';
+import { isYes } from '../../../custody/levels.ts';
+import { ANYBODY, credentialName } from '../../../custody/names.ts';
+import { type Atom, member } from '../../../custody/rules/clause.ts';
+import { type AccessPath, isCut } from '../collect/access-path.ts';
+import { type Ladder, pathOf, type Standing } from '../rate/ladder.ts';
+import { labelOfActor } from '../rate/main-parties.ts';
+import { ratingOf } from '../rate/rating.ts';
+import { capitalize, joinWords, partyWords } from '../words/party-names.ts';
+import { callStep, gainWords, reasonsOf } from '../words/proof-steps.ts';
+import type { Change } from './advice.ts';
+
+export interface Drawing {
+  readonly ladder: Ladder;
+  readonly actor: Actor;
+  readonly standing: Standing;
+  /** The label of the data. */
+  readonly what: string;
+  readonly calls: readonly AccessPath[];
+  readonly changes: readonly Change[];
+}
+
+/** Returns the diagram of the deciding question, then those of the other questions that the actor can contribute to. */
+export function diagramsOf(drawing: Drawing): readonly Diagram[] {
+  const { ladder, standing } = drawing;
+  const actor = ladder.withoutYours(drawing.actor);
+  const others = questions
+    .filter((question) => question !== standing.by)
+    .map((question) => ladder.own(actor, question))
+    .filter(({ level }) => level !== 'no' && level !== 'not-known');
+  return [standing, ...others].map((each) => ({
+    Question: each.by,
+    Level: each.level,
+    Answer: ratingOf(each).answer,
+    Nodes: new Graph({ ...drawing, actor, standing: each }).draw(),
+  }));
+}
+
+const ACTOR = 'actor';
+/** The key is the relation of a step's atom. Other steps, such as reaching a process, are left out. */
+const kinds: Readonly<Record<string, NodeKind>> = {
+  at: 'machine',
+  inside: 'memory',
+  next: 'memory',
+  reads: 'place',
+  has: 'secret',
+  use: 'use',
+  pass: 'use',
+};
+
+const atomOf = ({ conclusion }: Step): Atom => conclusion.split(' by opening ')[0] as Atom;
+
+class Graph {
+  readonly #drawing: Drawing;
+  readonly #alone: (atom: Atom) => Step | undefined;
+  readonly #nodes = new Map<string, DiagramNode>();
+  /** Each change is shown at the first step that it removes. */
+  readonly #unplaced: Set<Change>;
+
+  constructor(drawing: Drawing) {
+    this.#drawing = drawing;
+    this.#alone = prove(drawing.ladder.judged[drawing.standing.from].clauses, drawing.actor.parties);
+    this.#unplaced = new Set(drawing.changes);
+  }
+
+  draw(): readonly DiagramNode[] {
+    const { ladder, actor, standing, what } = this.#drawing;
+    this.#add({
+      Id: ACTOR,
+      Kind: 'actor',
+      Label: capitalize(labelOfActor(ladder.judged, actor)),
+      IsReached: true,
+    });
+    // The path of another party says nothing about why an answer is not known.
+    const path = standing.level === 'not-known' ? undefined : pathOf(standing);
+    const Needs = path ? this.#visit(path.step) : [];
+    const IsReached = isYes(standing.level);
+    this.#add({ Id: 'data', Kind: 'data', Label: what, Needs, IsReached });
+    return [...this.#nodes.values()];
+  }
+
+  #add(node: Omit<DiagramNode, 'Needs' | 'Because'> & Partial<DiagramNode>): string {
+    if (!this.#nodes.has(node.Id))
+      this.#nodes.set(node.Id, { Because: [], ...node, Needs: [...new Set(node.Needs)] });
+    return node.Id;
+  }
+
+  /** Adds a step after its premises. Returns the ids of the nodes that stand for it. */
+  #visit(step: Step): readonly string[] {
+    const Id = atomOf(step);
+    if (this.#nodes.has(Id)) return [Id];
+    const accepts = step.facts.find((fact) => fact.fact === 'accepts');
+    const path = this.#drawing.calls.find(({ origin }) => credentialName(origin) === accepts?.credential);
+    const premises = step.because.filter((each) => path?.origin !== ANYBODY && !isReach(each));
+    const before = [
+      ...step.members.map((party) => this.#party(party)),
+      ...premises.flatMap((each) => this.#visit(each)),
+    ];
+    const Kind = kinds[Id.slice(0, Id.indexOf('('))];
+    if (Kind === undefined) return before;
+    const IsReached = this.#alone(Id) !== undefined;
+    let Needs = before.length > 0 ? before : [ACTOR];
+    for (const call of path?.steps ?? []) {
+      const { Gain, Because } = callStep(call, step.rule);
+      const node = { Id: `call(${call.to})`, Label: capitalize(Gain), Needs, IsReached, Because };
+      const cut = this.#cut(({ cuts }) => call.permits.some((permit) => isCut(cuts, permit)));
+      Needs = [this.#add({ ...node, Kind: 'call', ...cut })];
+    }
+    const Label = capitalize(gainWords(Id));
+    return [
+      this.#add({
+        Id,
+        Kind,
+        Label,
+        Needs,
+        IsReached,
+        Because: reasonsOf(step.facts),
+        ...this.#cut((change) => this.#removes(change, step)),
+      }),
+    ];
+  }
+
+  #party(party: string): string {
+    const { actor } = this.#drawing;
+    if (actor.kind !== 'authority' && actor.parties.join() === party) return ACTOR;
+    const IsReached = actor.parties.includes(party);
+    const Label = capitalize(partyWords(party));
+    return this.#add({ Id: member(party), Kind: 'party', Label, Needs: IsReached ? [ACTOR] : [], IsReached });
+  }
+
+  #cut(isRemovedBy: (change: Change) => boolean): Pick<DiagramNode, 'CutBy'> {
+    const cutting = [...this.#unplaced].filter(isRemovedBy);
+    for (const change of cutting) this.#unplaced.delete(change);
+    return cutting.length === 0
+      ? {}
+      : {
+          CutBy: capitalize(
+            joinWords(
+              cutting.map(({ what }) => what),
+              'or',
+            ),
+          ),
+        };
+  }
+
+  /** A change that removes permits is shown at their call instead. */
+  #removes({ cuts, after }: Change, step: Step): boolean {
+    const [atom, premises] = [atomOf(step), step.because.map(atomOf).join()];
+    const remains = after[this.#drawing.standing.from].clauses.some(
+      ({ head, body }) => head === atom && body.join() === premises,
+    );
+    return cuts.length === 0 && !remains;
+  }
+}
+
+const isReach = ({ conclusion }: Step): boolean => conclusion.startsWith('reach(');

@@ -1,0 +1,50 @@
+/** Collects the facts that an answer rests on, with what a question supposes, and as they would be in use. */
+
+import type { Facts } from '../../../custody/facts.ts';
+import type { Cuts } from '../collect/access-path.ts';
+import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import type { Evidence } from '../rate/ladder.ts';
+import { factsOnOwnServer } from '../suppose/own-server.ts';
+import { factsWhileStopped } from '../suppose/stopped-server.ts';
+import { heldByTenant, isWithdrawn, NEW_MATERIAL, supposeHsms, supposeImported } from '../suppose/what-if.ts';
+import { collectWithCopies } from './made-copies.ts';
+
+export interface CollectedEvidence extends Collected, Evidence {
+  /** The paths through policies that belong to `factsInUse`. */
+  readonly pathsInUse?: Collected['paths'];
+}
+
+/** With `cuts`, it returns what would be true without those permits. */
+export async function collectEvidence(
+  sources: ReporterParts,
+  shared: Collector,
+  found: FoundSubject,
+  cuts?: Cuts,
+): Promise<CollectedEvidence> {
+  const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
+    const collector = shared.withHsms(supposeHsms(sources.hsm, sources.now, stores));
+    const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
+      const collected = await collector.collect(each, cuts, ofCopies);
+      await sources.admit?.(each, collected);
+      const facts = supposeFacts(collected.facts, each);
+      return {
+        ...collected,
+        facts: sources.isStopped ? factsWhileStopped(facts, shared.machine.host) : facts,
+      };
+    };
+    return collectWithCopies({ sources, collector, collect }, subject);
+  };
+  const collected = await collectAs(found, found.supposed?.isDisconnected ? 'disconnected' : undefined);
+  if (!isWithdrawn(found, collected)) return collected;
+  const inUse = await collectAs(supposeImported(found, sources.now()), 'connected');
+  return { ...collected, factsInUse: inUse.facts, pathsInUse: inUse.paths };
+}
+
+function supposeFacts(given: Facts, { supposed }: FoundSubject): Facts {
+  const facts = supposed?.hasSoleCopy
+    ? { ...given, facts: heldByTenant([NEW_MATERIAL])(given.facts) }
+    : given;
+  return supposed?.isOnOwnServer ? factsOnOwnServer(facts) : facts;
+}

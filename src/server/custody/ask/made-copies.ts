@@ -1,0 +1,220 @@
+/** Finds all other subjects that hold a subject's data: copies in keys, buckets and pools of blocks, and keys that left a cluster. */
+
+import { actorsOf } from '../../../custody/actors.ts';
+import { recorded, withBasis } from '../../../custody/basis.ts';
+import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../custody/doubts.ts';
+import { type Fact, factsOfKind } from '../../../custody/facts.ts';
+import { isSafe } from '../../../custody/levels.ts';
+import { ANYBODY, bucketName } from '../../../custody/names.ts';
+import { World } from '../../../custody/rules/clause.ts';
+import { doubtAbout, hasUnknownOrigin } from '../../../custody/rules/unknown.ts';
+import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
+import { bucketArn } from '../../services/s3/index.ts';
+import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
+import { disclosedCopyFacts } from '../collect/disclosures.ts';
+import { hasCopy } from '../collect/earlier-keys.ts';
+import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
+import { usedMaterials } from '../collect/objects.ts';
+import { type RelatedPlace, sourcePlaces } from '../collect/related.ts';
+import type { Sources } from '../collect/sources.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { Ladder } from '../rate/ladder.ts';
+import { mainParties } from '../rate/main-parties.ts';
+import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
+import { findWithHistory } from '../subjects/subjects.ts';
+
+/** Each destination costs one evaluation. */
+const MAX_DESTINATIONS = 16;
+
+interface Destination {
+  /** The name of an HSM's key, the ARN of a key or bucket, or the topic of a pool. */
+  readonly place: string;
+  /** The time of the first copy, in ms since the epoch. */
+  readonly since: number;
+  /** For a pool, the ARN of its key. */
+  readonly key: string;
+}
+
+interface Parts {
+  readonly sources: ReporterParts;
+  readonly collector: Collector;
+  collect(found: FoundSubject, ofCopies?: FactsOfCopies): Promise<Collected>;
+}
+
+/** Collects a subject's facts. A party that can read where its data was copied to is at best "not known". */
+export async function collectWithCopies(parts: Parts, found: FoundSubject): Promise<Collected> {
+  return parts.collect(found, async ({ places }) => {
+    const destinations = await holdersOf(parts.sources, found, places);
+    if (destinations.length > MAX_DESTINATIONS) return untraced(parts);
+    return (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, each))).flat();
+  });
+}
+
+/**
+ * Returns every other subject that holds some of this one's data. A new kind of subject does not compile until it says
+ * how its data can leave.
+ */
+async function holdersOf(
+  sources: Sources,
+  found: FoundSubject,
+  places: readonly RelatedPlace[],
+): Promise<readonly Destination[]> {
+  switch (found.kind) {
+    case 'hsm-cluster':
+      return (await transferredKeySubjects(sources.rows, found)).map(({ name }) => ({
+        place: name,
+        since: 0,
+        key: '',
+      }));
+    // The collector follows a key from its cluster into KMS. A resource is judged by its keys alone.
+    case 'hsm-key':
+    case 'resource':
+      return [];
+    case 'key':
+    case 's3-root':
+    case 'bucket':
+    case 'object':
+    case 'volume':
+    case 'snapshot':
+      return destinationsOf(sources, found, places);
+  }
+}
+
+/** Returns the places with copies, and with copies of those. */
+async function destinationsOf(
+  { deliveries }: Sources,
+  { kind }: FoundSubject,
+  places: readonly RelatedPlace[],
+): Promise<readonly Destination[]> {
+  // The data of a key is whatever it encrypts. Other copies of a subject's sources have the same content.
+  const starts = places.filter(
+    (place) => (place.kind === 'key') === (kind === 'key') && place.relation !== 'twin',
+  );
+  const own = starts.flatMap(({ topic, relation }) => (relation === 'own' ? topic : []));
+  const queue = starts.map(({ topic, since }): readonly [string, number] => [topic, since]);
+  // A copy under another name in the same bucket is covered, unless the subject is a single object.
+  const covered = new Set(kind === 'object' ? [] : own);
+  const found = new Map<string, Destination>();
+  for (const [source, since] of queue)
+    for (const { holder: place, of, first, last } of await deliveries(copiesTopic(source))) {
+      const from = Math.max(first, since);
+      if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
+      // An object's own row has its earlier keys.
+      if (of === IN_PLACE && own.includes(place)) continue;
+      if (found.set(place, { place, since: from, key: of }).size > MAX_DESTINATIONS)
+        return [...found.values()];
+      queue.push([place, from]);
+    }
+  return [...found.values()];
+}
+
+function doubtsAbout(parts: Parts, found: FoundSubject, to: Destination): Promise<readonly Fact[]> {
+  if (to.place.startsWith(poolTopic(''))) return poolDoubts(parts, found, to);
+  return to.place.startsWith(bucketArn(''))
+    ? bucketDoubts(parts, found, to)
+    : namedDoubts(parts, found, to.place);
+}
+
+async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }: Destination) {
+  const { sources, collector } = parts;
+  const bucket = place.slice(bucketArn('').length);
+  const present = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
+  // Deleted objects are traced below, from the time of the copy.
+  const copy = present?.isEmptied ? undefined : present;
+  const traced = sourcePlaces(sources, [{ name: bucket, created: since, isVisible: copy !== undefined }]);
+  const doubts = [
+    ...(copy ? await copyDoubts(parts, found, copy) : []),
+    ...(await collector.callers.receivedFacts({ question: found, keys: [], ...traced }, new Set())),
+  ];
+  if (copy?.bucketKeys?.every(({ bucket }) => bucket.value.created <= since)) return doubts;
+  // The bucket has been emptied, deleted or created again, but the disk or a backup may still have the copy.
+  const used = await usedMaterials(sources, bucket, found.account, since);
+  const earlier = used.filter((each) => hasCopy(each, collector.backups));
+  for (const { under, ...rest } of earlier) {
+    const name = bucketName(bucket);
+    const deleted: FoundSubject | undefined = under && {
+      ...{ kind: 'bucket', name, account: under.key.account, aliases: [], subject: { object: name } },
+      ...{ keys: [], under: [], earlier: [{ under, ...rest }] },
+    };
+    doubts.push(...(deleted ? await copyDoubts(parts, found, deleted) : untraced(parts)));
+  }
+  return [...doubts, ...(await disclosedCopyFacts(sources.rows, place))];
+}
+
+/** One disk stands for its pool, because its relatives count. Where only a backup has the pool, its key does. */
+async function poolDoubts(parts: Parts, found: FoundSubject, { place, key }: Destination) {
+  const { callers, disks, backups } = parts.collector;
+  const pool = place.slice(poolTopic('').length);
+  const [disk] = disks.inPool(pool);
+  const isReplaced = found.disk?.supposed === 'replaced';
+  if (disk && !(isReplaced && disk.account === found.account)) return namedDoubts(parts, found, disk.arn);
+  const places = [{ kind: 'pool', topic: place, since: 0, relation: 'own' }] as const;
+  const mayRemain = !isReplaced && (await disks.remains(pool, backups));
+  return [
+    ...(await callers.receivedFacts(
+      { question: found, keys: [], places, hasUntracedSource: false },
+      new Set(),
+    )),
+    ...(mayRemain ? await namedDoubts(parts, found, key) : []),
+  ];
+}
+
+async function namedDoubts(parts: Parts, found: FoundSubject, name: string): Promise<readonly Fact[]> {
+  const copy = await unlessRefused(findWithHistory(parts.sources, name));
+  return copy ? copyDoubts(parts, found, copy) : untraced(parts);
+}
+
+async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject): Promise<readonly Fact[]> {
+  const collected = await unlessRefused(parts.collect({ ...copy, caller: found.caller }));
+  if (collected === undefined) return untraced(parts);
+  const doubt = {
+    because: `may have access to a copy: data was copied to ${copy.name}`,
+    settle: `Ask the same question about ${copy.name}, or erase that copy and its backups.`,
+  };
+  return [
+    ...parts.collector.callers.withOwnerAsTenant(found, found.account, readerFacts(copy, collected, doubt)),
+    ...(hasUnknownHolder(collected) ? parts.collector.callers.doubtFacts(ANYBODY, doubt) : []),
+    ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, doubt)),
+  ];
+}
+
+/** Whether the answer is "not known" even for parties that the facts do not name. */
+function hasUnknownHolder({ facts }: Collected): boolean {
+  const world = new World(facts);
+  return (
+    doubtAbout(world, []) !== undefined ||
+    world.each('came').some(({ material }) => hasUnknownOrigin(world, material))
+  );
+}
+
+const untraced = ({ collector, sources }: Parts): readonly Fact[] =>
+  collector.callers.doubtFacts(ANYBODY, {
+    because: 'may have access to a copy that this report cannot trace',
+    settle: sources.viewer === undefined ? NEW_DATA : ASK_OPERATOR,
+  });
+
+/** Returns undefined for a subject that does not exist, or that the tenant who asks may not have judged. */
+const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
+  result.catch((error: unknown) => {
+    if (error instanceof SubjectError) return undefined;
+    throw error;
+  });
+
+/** If a group can read the copy and none of its members can alone, all of them count. */
+function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
+  const ladder = new Ladder({ facts }, subject);
+  // The original is judged for governments without your parties, so the copy must be too.
+  const able = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
+    .flatMap((actor) => [...new Set([actor, ladder.withoutYours(actor)])])
+    .filter((actor) => !isSafe(ladder.own(actor).level));
+  const readers = new Set<string>();
+  for (const { parties } of able.toSorted((a, b) => a.parties.length - b.parties.length))
+    if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
+  // Those who are only in the copy's facts, such as the company that hosts its HSMs, bring their own laws.
+  const isOutsider = (party: string) => ladder.judged.parties.owner(party) === party;
+  return [
+    ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),
+    ...factsOfKind(facts.facts, 'law').filter(({ party }) => readers.has(party) && isOutsider(party)),
+    ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, ...doubt })),
+  ];
+}

@@ -1,0 +1,53 @@
+/** Asks the graph of principals about one action. */
+import { ServiceError } from '../../../base/errors.ts';
+import { parseKeyId } from '../../../base/ids.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { findNamedKey } from '../../services/kms/index.ts';
+import { getBucket, isBucketName } from '../../services/s3/index.ts';
+import { bucketGate, diskGate, type Gate, keyGate } from '../collect/gates.ts';
+import { type Path, Reach } from '../collect/reach.ts';
+import type { Sources } from '../collect/sources.ts';
+import { XksProxies } from '../collect/xks-proxies.ts';
+import { abbreviatedKeyId } from '../subjects/subject-name.ts';
+import { findSubject } from '../subjects/subjects.ts';
+
+export interface Permitted {
+  /** The ARN of the key or bucket. */
+  readonly arn: string;
+  /** By the name of a principal. */
+  readonly paths: ReadonlyMap<string, Path>;
+}
+
+/** The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException. */
+export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
+  const gate = await findGate(sources.rows, action, name);
+  const paths = new Map(await (await Reach.open(sources)).whoCan(gate));
+  if (action === 'kms:Decrypt') {
+    const { value } = await findNamedKey(gate.arn, sources);
+    for (const step of (await XksProxies.open(sources.rows)).steps(value, [])) paths.set(step.from, [step]);
+  }
+  return { arn: gate.arn, paths };
+}
+
+async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {
+  if (action.startsWith('kms:')) {
+    const { value } = await findNamedKey(await fullKeyName(rows, name), { rows });
+    return keyGate(rows, value, action);
+  }
+  if (!action.startsWith('s3:')) {
+    const { disk } = await findSubject(rows, name);
+    if (disk === undefined)
+      throw new ServiceError('NotFoundException', `${name} is not a volume or snapshot.`);
+    return diskGate(disk, action);
+  }
+  const [bucket = '', ...key] = name.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, '').split('/');
+  const found = isBucketName(bucket) ? await getBucket(rows, bucket) : undefined;
+  if (found === undefined) throw new ServiceError('NotFoundException', `There is no bucket ${bucket}.`);
+  return bucketGate(rows, found, key.join('/') || undefined, action);
+}
+
+/** Completes an abbreviated id, or an alias without `alias/`. */
+async function fullKeyName(rows: Rows, name: string): Promise<string> {
+  if (abbreviatedKeyId(name) !== undefined) return (await findSubject(rows, name)).name;
+  return parseKeyId(name) !== undefined || /^(?:arn:|alias\/)/.test(name) ? name : `alias/${name}`;
+}

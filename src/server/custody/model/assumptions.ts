@@ -1,0 +1,162 @@
+/** Lists the worst-case assumptions of a report, each with the `lockholm custody declare` that would replace it. */
+import { quoteForShell } from '../../../base/text/printable.ts';
+import { withDefaults } from '../../../custody/defaults.ts';
+import type { Fact, Facts } from '../../../custody/facts.ts';
+import { factsOfKind, partyKinds } from '../../../custody/facts.ts';
+import { FRONT } from '../../../custody/names.ts';
+import { SERVER_ROLES } from '../collect/people.ts';
+import { tenantKinds } from '../words/party-names.ts';
+
+export interface Assumption {
+  readonly about: string;
+  readonly assumed: string;
+  /** The names of the parties or things concerned. */
+  readonly names: readonly string[];
+  /** The command that declares it for one of the names. Words in capitals are for the reader to fill in. */
+  readonly declare: string;
+}
+
+interface Topic extends Omit<Assumption, 'names' | 'declare'> {
+  readonly names: (facts: readonly Fact[]) => readonly string[];
+  readonly declare: (name: string) => string;
+}
+
+const ABOUT_LAWS = 'everyone’s jurisdiction';
+
+/** Returns the options of `lockholm custody declare` that the main parties still need, the most important first. */
+export function missingOptions(all: readonly Assumption[]): readonly string[] {
+  const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
+  const options = [
+    // Once administrators are named, `root` stands for those of the time before, to whom no later law applies.
+    ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
+    ['--provider NAME', ['host-provider']],
+    ['--law owner=LAW', tenantKinds],
+  ] as const;
+  return options.flatMap(([option, parties]) =>
+    parties.some((party) => lawless.includes(party)) ? option : [],
+  );
+}
+
+/** Returns the command with these options. */
+export const declareCommand = (...options: readonly string[]): string =>
+  ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
+/** Returns the command that declares the law that a party is under. */
+export const declareLaw = (party: string): string => declareCommand('--law', `${party}=LAW`);
+/** Returns the command that declares the only outside holder of a material. */
+export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
+  declareCommand('--only-copy', `${material}=${party}`);
+
+const isThief = (party: string): boolean => party.startsWith('thief-');
+const hostsIn = (facts: readonly Fact[]): readonly string[] =>
+  [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')].flatMap(({ host }) => host ?? []);
+
+/** Finds the facts that were assumed because nothing was declared. */
+const assumedOf = <Name extends Fact['fact']>(facts: readonly Fact[], name: Name) =>
+  factsOfKind(facts, name).filter(({ basis }) => basis.basis === 'assumed');
+
+const topics: readonly Topic[] = [
+  {
+    about: ABOUT_LAWS,
+    assumed: 'under every law: any authority can order them',
+    names: (facts) => {
+      const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
+      return factsOfKind(facts, 'party').flatMap(({ party }) =>
+        known.has(party) || isThief(party) ? [] : [party],
+      );
+    },
+    declare: declareLaw,
+  },
+  {
+    about: 'who is root on the machine',
+    assumed: 'the operator',
+    names: (facts) => assumedOf(facts, 'root').flatMap(({ party, host }) => (isThief(party) ? [] : [host])),
+    declare: (host) => declareCommand('--machine', host, '--root', 'NAME'),
+  },
+  {
+    about: 'who rents the machine out',
+    assumed: 'a hosting company, which is under every law',
+    names: (facts) => {
+      const declared = factsOfKind(facts, 'provider').filter(({ basis }) => basis.basis !== 'assumed');
+      const known = new Set(declared.map(({ host }) => host));
+      return hostsIn(facts).filter((host) => !known.has(host));
+    },
+    declare: (host) => declareCommand('--machine', host, '--provider', 'NAME'),
+  },
+  {
+    about: 'who the people are',
+    assumed: 'one of the operator’s people or yours for each role',
+    names: (facts) =>
+      assumedOf(facts, 'party').flatMap(({ party, kind }) =>
+        isThief(party) || !partyKinds.some((known) => known === kind) ? [] : [party],
+      ),
+    declare: (kind) => declareCommand('--role', `NAME=${kind}`),
+  },
+  {
+    about: 'whether staff are confined to the lockholm command',
+    assumed: 'no: anyone who can open the operator’s socket is the server’s user, and can read the seal',
+    names: (facts) => {
+      const accounts = new Set(factsOfKind(facts, 'account').map(({ party }) => party));
+      return factsOfKind(facts, 'party').flatMap(({ party, kind }) =>
+        kind === 'staff' && accounts.has(party) ? [party] : [],
+      );
+    },
+    declare: (party) => declareCommand('--confined', party),
+  },
+  {
+    about: 'who keeps the secrets',
+    assumed: 'one of the operator’s people',
+    names: (facts) => assumedOf(facts, 'keeper').map(({ secret }) => secret),
+    declare: (secret) => declareCommand('--keeper', `${secret}=NAME`),
+  },
+  {
+    about: 'who chooses the software that runs next',
+    assumed: 'somebody who needs nobody’s consent',
+    names: (facts) =>
+      assumedOf(facts, 'chooses').flatMap(({ process }) => (process === FRONT ? process : [])),
+    declare: () => declareCommand('--releases', 'NAME'),
+  },
+  {
+    about: 'whether calls are encrypted in transit',
+    assumed: 'no: whoever is on the network sees them',
+    names: (facts) =>
+      assumedOf(facts, 'proc').flatMap(({ process, role, state }) =>
+        role === 'network' && state === 'run' ? [process.replace(/^network before /, '')] : [],
+      ),
+    declare: () => declareCommand('--tls-proxy', 'yes'),
+  },
+  {
+    about: 'who else has the key material',
+    assumed: 'somebody unknown, who needs no help',
+    names: (facts) => {
+      const known = new Set(factsOfKind(facts, 'sole').map(({ material }) => material));
+      return factsOfKind(facts, 'came').flatMap(({ material, from }) =>
+        from === 'outside' && !known.has(material) ? [material] : [],
+      );
+    },
+    declare: soleHolderAdvice,
+  },
+];
+
+/** Returns the assumptions in the facts of several subjects, including those that the defaults add. */
+export const assumptionsOf = (of: readonly Facts[]): readonly Assumption[] =>
+  mergedAssumptions(
+    of.flatMap((given) => {
+      const { facts } = withDefaults(given);
+      return topics.flatMap((topic) => {
+        const names = topic.names(facts);
+        const [first] = names;
+        return first === undefined ? [] : [{ ...topic, names, declare: topic.declare(first) }];
+      });
+    }),
+  );
+
+/** Merges the assumptions of several subjects or pages, so that each question occurs once. */
+export function mergedAssumptions(all: readonly Assumption[]): readonly Assumption[] {
+  const merged = new Map<string, Assumption>();
+  for (const { about, assumed, names, declare } of all) {
+    const known = merged.get(about);
+    const together = [...new Set([...(known?.names ?? []), ...names])];
+    merged.set(about, { about, assumed, names: together, declare: known?.declare ?? declare });
+  }
+  return [...merged.values()];
+}

@@ -1,0 +1,70 @@
+/** A report's statements about the log's checkpoint and its witnesses. */
+import { TlogError } from '../../../base/tlog/merkle.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
+import { joinWords } from '../words/party-names.ts';
+import type { Report, ReportCheckpoint } from './report.ts';
+
+export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
+
+interface LogFacts {
+  readonly checkpoint?: ReportCheckpoint;
+  readonly warnings: readonly string[];
+}
+
+/** A failure yields a warning and no checkpoint, because the report is needed most after an attack. */
+export async function describeLog(tree: ReportTree): Promise<LogFacts> {
+  try {
+    const { note, key, size, time, witnesses } = await tree.confirmed();
+    const names = witnesses.filter(hasCosigned).map((witness) => witnessName(witness.key));
+    return {
+      checkpoint: { note, key, time: toIsoTime(time), witnesses: names },
+      warnings: witnesses
+        .filter((witness) => !hasCosigned(witness))
+        .map((witness) => warningOf(witness, size)),
+    };
+  } catch (error) {
+    // Tenants read this, and other errors may name the operator's machines.
+    const cause =
+      error instanceof TlogError
+        ? `The log does not match its own tree: ${error.message}`
+        : 'The server cannot sign a checkpoint of its log';
+    return { warnings: [`${cause}. This report is not signed, and no witness confirms the log.`] };
+  }
+}
+
+function warningOf({ key, size, time, disagrees }: WitnessState, newest: number): string {
+  const problem = disagrees
+    ? 'claims to have seen a log that this one does not extend, so entries may have been removed'
+    : 'has not cosigned the newest checkpoint, so it does not confirm this log';
+  const last =
+    time === 0 ? '' : ` Its last cosignature, of ${toIsoTime(time)}, is ${newest - size} entries behind.`;
+  return `The witness ${witnessName(key)} ${problem}.${last}`;
+}
+
+/** Says how far the checkpoint is behind the report. A tenant's report does not have the size of the journal. */
+export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
+  if (checkpoint?.time === undefined) return 'of unknown age';
+  const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));
+  const entries = journalEntries - Number(checkpoint.note.split('\n')[1]);
+  return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;
+}
+
+/** The server cannot know who runs a witness, so witnesses never improve `seenBy`. */
+export function witnessSentence(validAt: Report['validAt']): string {
+  const names = validAt.checkpoint?.witnesses ?? [];
+  const protection =
+    names.length === 0
+      ? 'No witness confirms the log, so only a checkpoint that you saved would reveal a removed entry.'
+      : `The log is cosigned by ${joinWords(names)} up to a checkpoint ${checkpointAge(validAt)}. ` +
+        'That would reveal a later removal of the entries that it covers; a witness that the operator runs proves nothing.';
+  return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
+}
+
+export const ONLY_IN_LOG = 'Only the server’s own log would show it.';
+
+/** Returns a note on how far the log can be trusted at `now`, if only the log would show an access. */
+export const witnessNotes = (noticed: string, log: LogFacts, now: number): readonly string[] =>
+  noticed === ONLY_IN_LOG
+    ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })]
+    : [];

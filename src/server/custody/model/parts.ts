@@ -1,0 +1,18 @@
+/** The parts of a running server that the custody report uses. */
+
+import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
+import type { Journal } from '../../platform/audit/contract.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { Sources } from '../collect/sources.ts';
+import type { ReportTree } from './checkpoint.ts';
+
+export interface ReporterParts extends Sources {
+  readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
+  readonly tree: ReportTree;
+  /** Whether to answer as if this machine were switched off. */
+  readonly isStopped?: boolean;
+  readonly whatIf?: readonly WhatIf[];
+  /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
+  readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
+}

@@ -1,0 +1,189 @@
+/** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
+
+import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
+import type { CellReport } from '../../../custody/cell.ts';
+import type { Fact } from '../../../custody/facts.ts';
+import type { Question, Subject } from '../../../custody/judge.ts';
+import type { Level } from '../../../custody/levels.ts';
+import type { AccessPath } from '../collect/access-path.ts';
+import type { SubjectKind } from '../collect/found-subject.ts';
+import type { Assumption } from './assumptions.ts';
+import type { Cost, Figure } from './cost.ts';
+
+export const REPORT_FORMAT = 'lockholm-custody-report';
+export const REPORT_VERSION = 2;
+
+export interface Exposure {
+  readonly material: string;
+  readonly party: string;
+  readonly from?: string;
+  readonly to?: string;
+}
+export interface RowReport {
+  readonly actor: { readonly id: string; readonly kind: string; readonly parties: readonly string[] };
+  readonly cells: Readonly<Record<Question, CellReport>>;
+  readonly exposed: readonly Exposure[];
+  /** Why the actor includes so many parties, and the declaration that would narrow it down. */
+  readonly hint?: string;
+}
+
+export interface Rating {
+  readonly level: Level;
+  /** Such as `Yes, for now` or `Only through 2 custodians`. */
+  readonly answer: string;
+  /** Such as `can use the key`. */
+  readonly how: string;
+}
+
+export interface RatedParty extends Rating {
+  /** A name that `custody ask` accepts. */
+  readonly actor: string;
+  readonly name: string;
+  /** Such as `can order the provider`. Only the main parties have one. */
+  readonly role: string;
+  readonly group: PartyGroup;
+  readonly isMain: boolean;
+}
+
+export interface LineageReport {
+  readonly material: string;
+  readonly events: readonly {
+    readonly event: string;
+    readonly time: string;
+    readonly entry: string;
+    /** Where the material is after this event, and what it is encrypted under in each place. */
+    readonly holders: readonly { readonly place: string; readonly under: string }[];
+    /** The HSM whose receipt matches the import. */
+    readonly from?: { readonly clusterId: string; readonly hsmId: string; readonly lineage: string };
+    readonly wrappedHash?: string;
+  }[];
+  /** Ids of the existing backups that contain the material. */
+  readonly inBackups: readonly string[];
+  /** Whether the material was destroyed but is still in a backup. */
+  readonly outlivedByBackup: boolean;
+  /** Other keys of the account with the same material: `<region>/<key id>/<material id>`. */
+  readonly sameAs: readonly string[];
+  /** The number of stored objects that the material protects. Absent if they were not counted. */
+  readonly objects?: number;
+}
+
+/** The ways to manage keys that the report distinguishes. crosswalk.ts compares them. */
+export const arrangements = [
+  'default key',
+  'customer managed key',
+  'imported key',
+  'custom key store',
+  'external key store',
+  'HSM key exported to KMS',
+  'HSM cluster used directly',
+  'key sent by clients',
+  'not encrypted',
+] as const;
+export type ArrangementName = (typeof arrangements)[number];
+
+/** The states of a volume or snapshot that are findings. */
+export const diskStates = { shared: 'shared', outlivesKey: 'attached under an unusable key' } as const;
+
+export interface SubjectReport {
+  readonly kind: SubjectKind;
+  readonly name: string;
+  readonly account: string;
+  readonly aliases: readonly string[];
+  readonly arrangements: readonly ArrangementName[];
+  readonly state?: string;
+  /** Caveats: why an answer is not known, what it does not cover, and what to do. */
+  readonly notes: readonly string[];
+  /** Subjects in the same group have the same rows, except for their exposure periods. */
+  readonly group: string;
+  /** The level of each party, the main ones first. */
+  readonly answers: readonly RatedParty[];
+  /** The verdicts behind the levels. */
+  readonly rows: readonly RowReport[];
+  readonly exposed: readonly Exposure[];
+  /** How parties outside the account get to it through the API. */
+  readonly paths: readonly AccessPath[];
+  readonly lineage: readonly LineageReport[];
+  /** The outputs of the subject's KMS keys, counted from the journal. Absent if it has no KMS key. */
+  readonly handedOut?: {
+    readonly ciphertexts: number;
+    readonly received: readonly {
+      readonly principal: string;
+      readonly dataKeys: number;
+      readonly plaintexts: number;
+    }[];
+  };
+  readonly cost: readonly Figure[];
+  /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
+  readonly monthlyUsd: Readonly<Record<string, number>>;
+  /** The facts of the first subject of the group, which is `judged`. */
+  readonly facts: readonly Fact[];
+  /** The same once its keys are connected, unlocked or imported again. Absent if they are in use. */
+  readonly factsInUse?: readonly Fact[];
+  readonly judged: Subject;
+}
+
+export interface BackupReport {
+  readonly id: string;
+  readonly path: string;
+  readonly created: string;
+  readonly deleted?: string;
+}
+
+export interface Omitted {
+  readonly name: string;
+  readonly reason: string;
+  /** Whether the subject was omitted because it has no key material or data. */
+  readonly empty: boolean;
+}
+
+/** The newest checkpoint of the log when a report was made. */
+export interface ReportCheckpoint {
+  /** The signed note, with its cosignatures. */
+  readonly note: string;
+  /** The log's verifier key. */
+  readonly key: string;
+  /** When it was signed. Earlier versions did not record it. */
+  readonly time?: string;
+  /** The names of the witnesses that cosigned it. */
+  readonly witnesses: readonly string[];
+}
+
+export interface Report {
+  readonly format: typeof REPORT_FORMAT;
+  readonly version: typeof REPORT_VERSION;
+  readonly validAt: {
+    readonly time: string;
+    readonly journalEntries: number;
+    readonly logHead: string;
+    /** Absent if the server cannot sign checkpoints. */
+    readonly checkpoint?: ReportCheckpoint;
+  };
+  readonly host: string;
+  readonly endpoint: string;
+  /** Whether the report assumes that the host is switched off: server/custody/suppose/stopped-server.ts. */
+  readonly stopped: boolean;
+  /** Reasons why the answers are less certain than they look. They belong before the answers. */
+  readonly warnings: readonly string[];
+  /** Sentences about the custodians' rules, and the ways around them. */
+  readonly custodians: readonly string[];
+  readonly subjects: readonly SubjectReport[];
+  /** Ordered by creation time, with deleted backups last. */
+  readonly backups: readonly BackupReport[];
+  /** Requested subjects that could not be reported on, with the reason. */
+  readonly omitted: readonly Omitted[];
+  readonly declared: readonly { readonly fact: string; readonly by: string; readonly at: string }[];
+  /** Earlier declarations. They still matter, because an exposure cannot be undone. */
+  readonly declaredBefore: readonly {
+    readonly from: string;
+    readonly to: string;
+    readonly facts: readonly string[];
+  }[];
+  /** Missing declarations, and what was assumed instead. */
+  readonly unknown: readonly Assumption[];
+  readonly cost: Cost;
+}
+
+/** One page of a report. `next` is the cursor of the following page. */
+export interface ReportPage extends Report {
+  readonly next?: string;
+}

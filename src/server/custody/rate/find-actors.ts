@@ -1,0 +1,210 @@
+/**
+ * Finds the actor that a question names: a party by its declared name, a kind of actor in plain words (`hosting
+ * company`), or an authority by its law. If no party of that kind is declared but there may be one, the answer
+ * supposes one.
+ */
+
+import { nearest } from '../../../base/text/did-you-mean.ts';
+import { type Actor, actorsOf, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
+import { assumed, withBasis } from '../../../custody/basis.ts';
+import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
+import type { Judged, Subject } from '../../../custody/judge.ts';
+import { parseLaw, unknownLaw } from '../../../custody/laws.ts';
+import { ANYBODY } from '../../../custody/names.ts';
+import { declaredLaws } from '../../../custody/rules/authority.ts';
+import { SubjectError } from '../collect/found-subject.ts';
+import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '../words/party-names.ts';
+import { type Evidence, Ladder, withFacts } from './ladder.ts';
+import { jointActor, jointGroups, mainParties } from './main-parties.ts';
+
+const UNDER_EVERY_LAW = 'Whoever has no declared law is assumed to be under every law.';
+
+export interface FoundActors {
+  readonly ladder: Ladder;
+  /** Has at least one entry, and several if the name is a kind that several parties share. */
+  readonly actors: readonly Actor[];
+  /** The facts that the question adds, such as a hosting company. */
+  readonly supposed: readonly Fact[];
+  /** Notes about the party that the answer is about. */
+  readonly notes: readonly string[];
+}
+
+/** Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names. */
+export function findActors(evidence: Evidence, subject: Subject, who: string): FoundActors {
+  const ladder = new Ladder(evidence, subject);
+  const name = normalizeName(who);
+  const kinds = kindsCalled(name);
+  const found = actorsCalled(ladder.judged, name, kinds);
+  const supposed = supposition(
+    found.length === 0 ? kinds : found.map(({ kind }) => kind),
+    found,
+    evidence.facts,
+  );
+  if (supposed === undefined)
+    return {
+      ladder,
+      supposed: [],
+      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(ladder.judged, who)),
+    };
+  const more = withBasis(assumed('the question'), ...supposed.facts);
+  const again = new Ladder(
+    withFacts(evidence, (facts) => [...facts, ...more]),
+    subject,
+  );
+  const ids = [...found.map(({ id }) => id), ...supposed.parties];
+  const actors = actorsOf(again.judged).filter(({ id }) => ids.includes(id));
+  return { ladder: again, actors, supposed: more, notes: [supposed.note] };
+}
+
+/** Returns the parties with this name or, if there are none, those of these kinds. Governments are not among them. */
+function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): readonly Actor[] {
+  const all = [
+    ...jointGroups.map((group) => jointActor(judged, group)),
+    ...actorsOf(judged).filter(({ kind }) => kind !== 'authority'),
+  ];
+  const byName = all.filter(
+    (actor) =>
+      normalizeName(actor.id) === name || (name.endsWith(')') && normalizeName(actorWords(actor)) === name),
+  );
+  return byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
+}
+
+type Named = Pick<FoundActors, 'actors' | 'notes'>;
+
+/** Finds the actors that no party of the facts is named after. */
+function otherActors(judged: Judged, who: string): Named {
+  const name = normalizeName(who);
+  const [kinds, law, all] = [kindsCalled(name), lawIn(name), actorsOf(judged)];
+  if (law !== undefined) return governments(judged, law);
+  if (name === ANYBODY) return { actors: [outsider(ANYBODY)], notes: [] };
+  if (kinds.includes('host-provider')) return declaredProviders(judged, all);
+  const you = all.filter(({ kind }) => kind === TENANT);
+  if (kinds.includes(OPERATOR_AS_ONE) && you.length > 0)
+    return { actors: you, notes: ['You run this server.'] };
+  throw unknownActor(who, [...mainParties(judged), ...all]);
+}
+
+/** An actor that has only what anybody has. */
+const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
+
+/** Returns the providers of the machines. If those are the administrators themselves, there is no hosting company. */
+function declaredProviders({ world, parties }: Judged, all: readonly Actor[]): Named {
+  const others = world
+    .each('provider')
+    .filter(({ party }) => !['root', TENANT].includes(parties.kind(party)));
+  const actors = all.filter(({ id }) => others.some(({ party }) => party === id));
+  if (actors.length > 0) return { actors, notes: [] };
+  return {
+    actors: [outsider('host-provider')],
+    notes: [
+      'The machine is declared to belong to its administrators, with no hosting company. Ask about them too.',
+    ],
+  };
+}
+
+/** Normalises a name for comparison: ignores case, hyphens and a leading article. */
+const normalizeName = (text: string): string =>
+  text
+    .toLowerCase()
+    .replaceAll('’', "'")
+    .replaceAll(/[\s_-]+/g, ' ')
+    .trim()
+    .replace(/^(?:an?|the|our|my|your|some) /, '');
+
+const kindsCalled = (name: string): readonly string[] =>
+  Object.entries(partyNames).flatMap(([kind, { called, role, also }]) =>
+    [kind, called, role, ...also].some((words) => normalizeName(words) === name) ? [kind] : [],
+  );
+
+/** Whether `who` is a kind of actor. Such a name takes precedence over that of an account. */
+export const isActorKind = (who: string): boolean => kindsCalled(normalizeName(who)).length > 0;
+
+const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
+const lawForms = [
+  /^(?<noun>\w+) (?:under the law of|in the|of the|of) (?<law>.+)$/,
+  /^(?<noun>\w+) under (?<law>.+?)(?: law)?$/,
+  /^(?<noun>authority): ?(?<law>.+)$/,
+  /^(?:(?<law>.+) )?(?<noun>\w+)$/,
+];
+
+/** Extracts `us` from `us government`. Returns '' for any government, and undefined for other names. */
+function lawIn(name: string): string | undefined {
+  for (const form of lawForms) {
+    const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
+    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law === 'any other' ? UNDECLARED_LAW : law;
+  }
+  return undefined;
+}
+
+/** An unknown law is refused, because a misspelled one must not yield "No". */
+function governments(judged: Judged, asked: string): Named {
+  const law = asked === UNDECLARED_LAW ? asked : parseLaw(asked);
+  if (law === undefined && asked !== '') throw new SubjectError(unknownLaw(asked));
+  const laws = law === undefined ? [...declaredLaws(judged.world), UNDECLARED_LAW] : [law];
+  const notes = governmentUnder(judged, UNDECLARED_LAW).parties.length > 0 ? [UNDER_EVERY_LAW] : [];
+  return { actors: laws.map((each) => governmentUnder(judged, each)), notes };
+}
+
+interface Supposition {
+  readonly parties: readonly string[];
+  readonly facts: readonly FactWithoutBasis[];
+  readonly note: string;
+}
+
+/**
+ * Assumes a hosting or backup provider, which most servers have, if none is declared. A provider that is declared
+ * without its machine is linked to the machine too, because the answer would otherwise be a false "no".
+ */
+function supposition(
+  kinds: readonly string[],
+  found: readonly Actor[],
+  { facts }: Facts,
+): Supposition | undefined {
+  const parties = (kind: string) => (found.length === 0 ? [kind] : found.map(({ id }) => id));
+  const declared = (kind: string): readonly FactWithoutBasis[] =>
+    found.length === 0 ? [{ fact: 'party', party: kind, kind, owner: kind }] : [];
+  if (kinds.includes('host-provider')) {
+    const known = new Set(factsOfKind(facts, 'provider').map(({ host }) => host));
+    const open = new Set(
+      factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) =>
+        role === 'front' && !known.has(host) ? host : [],
+      ),
+    );
+    if (open.size === 0) return undefined;
+    const provides = parties('host-provider').flatMap((party) =>
+      [...open].map((host): FactWithoutBasis => ({ fact: 'provider', party, host })),
+    );
+    return {
+      parties: parties('host-provider'),
+      facts: [...declared('host-provider'), ...provides],
+      note: `Nobody declared who rents out ${[...open].join(', ')}: the answer assumes that they do.`,
+    };
+  }
+  if (!kinds.includes('backup-provider') || found.length > 0) return undefined;
+  const places = factsOfKind(facts, 'place').filter((place) => place.kind === 'backup');
+  return {
+    parties: ['backup-provider'],
+    facts: [
+      ...declared('backup-provider'),
+      ...places.map(({ place }): FactWithoutBasis => ({ fact: 'reader', party: 'backup-provider', place })),
+    ],
+    note: 'Nobody declared who keeps the backups: this is about whoever does.',
+  };
+}
+
+function unknownActor(who: string, all: readonly Actor[]): SubjectError {
+  const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
+  // Short names get no suggestion, because changing two letters gives an unrelated name.
+  const [near] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
+  const law = parseLaw(normalizeName(who));
+  const best = law
+    ? `${law} government`
+    : names.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
+  if (best !== undefined)
+    return new SubjectError(
+      `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,
+    );
+  return new SubjectError(
+    `nobody here is called ${JSON.stringify(who)}. Ask about ${joinWords(names, 'or')}; or about a government, such as "US government"`,
+  );
+}

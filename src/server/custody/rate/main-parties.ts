@@ -1,0 +1,148 @@
+/**
+ * The five kinds of party that are shown by default: the provider, governments, an intruder, a thief, and strangers.
+ * Every party that is not yours belongs to at least one of them, so the default view hides no reader. The members of
+ * each act together.
+ */
+
+import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
+import {
+  type Actor,
+  actorsOf,
+  governmentUnder,
+  lawOfGovernment,
+  UNDECLARED_LAW,
+} from '../../../custody/actors.ts';
+import { OPERATOR, TENANT } from '../../../custody/facts.ts';
+import type { Judged } from '../../../custody/judge.ts';
+import { ANYBODY, SLOT_HOLDERS, XKS_PROVIDER } from '../../../custody/names.ts';
+import { declaredLaws } from '../../../custody/rules/authority.ts';
+import { UNKNOWN_PARTY } from '../../../custody/rules/unknown.ts';
+import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
+
+/** These groups are one actor each, whose id is the name of the group. */
+export const jointGroups = ['provider', 'intruder', 'thief', 'strangers'] as const satisfies PartyGroup[];
+export type JointGroup = (typeof jointGroups)[number];
+
+const SUPPLIER = /-provider$|^(?:build|tls-endpoint)$/;
+
+export function groupOfParty(
+  { parties, world }: Pick<Judged, 'parties' | 'world'>,
+  party: string,
+): PartyGroup {
+  const kind = parties.kind(party);
+  if (parties.owner(party) === TENANT) return 'yours';
+  if (kind === 'thief-of-running-machine') return 'intruder';
+  if (parties.isSupposed(party)) return 'thief';
+  const runsMachine = [...world.each('root'), ...world.each('provider')].some((fact) => fact.party === party);
+  return parties.owner(party) === OPERATOR || SUPPLIER.test(kind) || runsMachine ? 'provider' : 'strangers';
+}
+
+/** Returns all parties of a group as one actor, which may have no members. */
+export const jointActor = (judged: Judged, group: JointGroup): Actor => ({
+  id: group,
+  kind: group,
+  parties: judged.everybody.filter(
+    (party) => party !== UNKNOWN_PARTY && groupOfParty(judged, party) === group,
+  ),
+  isOperators: false,
+});
+
+/** Returns the actors of the default view, in the order of its columns. */
+export function mainParties(judged: Judged): readonly Actor[] {
+  const laws = declaredLaws(judged.world);
+  const other = governmentUnder(judged, UNDECLARED_LAW);
+  // With a single law, the answer for all other governments is the one that people look for.
+  const hasOther =
+    laws.length < 2 || other.parties.some((party) => groupOfParty(judged, party) !== 'strangers');
+  const isHome = ({ parties }: Actor) => parties.some((party) => judged.parties.kind(party) === TENANT);
+  const governments = laws
+    .map((law) => governmentUnder(judged, law))
+    .sort((a, b) => Number(isHome(a)) - Number(isHome(b)));
+  const present = (group: JointGroup) =>
+    [jointActor(judged, group)].filter(({ parties }) => parties.length > 0);
+  return [
+    ...present('provider'),
+    ...xksCallers(judged),
+    ...governments,
+    ...(hasOther ? [other] : []),
+    ...present('intruder'),
+    ...present('thief'),
+    jointActor(judged, 'strangers'),
+  ];
+}
+
+/**
+ * Returns the callers of XKS proxies, unless one of them is the whole provider. They never have the key, which the
+ * answer for the provider of this server would hide.
+ */
+function xksCallers(judged: Judged): readonly Actor[] {
+  const hasCaller = judged.everybody.some((party) => judged.parties.kind(party) === XKS_PROVIDER);
+  return hasCaller && jointActor(judged, 'provider').parties.length > 1
+    ? actorsOf(judged).filter(({ kind }) => kind === XKS_PROVIDER)
+    : [];
+}
+
+/** Returns the actor as it is under other facts, such as those after a remedy. */
+export function sameActorIn(judged: Judged, actor: Actor): Actor {
+  const law = lawOfGovernment(actor.id);
+  if (law !== undefined) return governmentUnder(judged, law);
+  const group = jointGroups.find((each) => each === actor.kind);
+  if (group !== undefined) return jointActor(judged, group);
+  // An account that lost its last path is no longer a party, and has what anybody has.
+  const parties = judged.everybody.filter((party) => party === ANYBODY || party === 'any account');
+  return actorsOf(judged).find(({ id }) => id === actor.id) ?? { ...actor, parties };
+}
+
+export function groupOfActor(judged: Judged, { id, kind, parties: [first] }: Actor): PartyGroup {
+  if (kind === 'authority') return 'government';
+  const group = jointGroups.find((each) => each === kind);
+  return group ?? (first === undefined || id === ANYBODY ? 'strangers' : groupOfParty(judged, first));
+}
+
+export const isProviderOrGovernment = (judged: Judged, actor: Actor): boolean =>
+  ['provider', 'government'].includes(groupOfActor(judged, actor));
+
+/** Returns the name of an actor within a sentence, such as `the US government`. */
+export function nameOfActor(judged: Judged, actor: Actor): string {
+  if (actor.id === UNDECLARED_AUTHORITY && declaredLaws(judged.world).length > 0)
+    return 'any other government';
+  const [only, ...others] = actor.parties;
+  return actor.kind === 'provider' && only !== undefined && others.length === 0
+    ? partyWords(only)
+    : partyWords(actor.id);
+}
+
+/** Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one party. */
+export const memberName = (judged: Judged, party: string): string =>
+  partyWords(party) !== party &&
+  party !== XKS_PROVIDER &&
+  party !== SLOT_HOLDERS &&
+  groupOfParty(judged, party) === 'provider'
+    ? 'the provider'
+    : partyWords(party);
+
+/** Returns the name of an actor in a table. A declared party also gets its role. */
+export function labelOfActor(judged: Judged, actor: Actor): string {
+  if (actor.kind === 'authority') return nameOfActor(judged, actor).replace(/^the /, '');
+  return actor.kind === 'provider' ? nameOfActor(judged, actor) : actorWords(actor);
+}
+
+const jointRoles: Readonly<Record<JointGroup, string>> = {
+  provider: 'and its suppliers',
+  intruder: 'on the running server',
+  thief: 'of the machine and backups',
+  strangers: 'and other accounts',
+};
+
+/** Returns the line below the name of a main party, or '' for other actors. */
+export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
+  if (parties.length === 1 && parties.every((party) => judged.parties.kind(party) === XKS_PROVIDER))
+    return kind === 'authority' ? 'can order the provider' : 'calls your XKS proxy';
+  if (kind === 'provider' && parties.length === 1) return 'your provider';
+  if (kind !== 'authority') return jointRoles[kind as JointGroup] ?? '';
+  const groups = parties.map((party) => groupOfParty(judged, party));
+  const [provider, you] = [groups.includes('provider'), groups.includes('yours')];
+  if (provider) return you ? 'can order you and the provider' : 'can order the provider';
+  if (you) return 'can order you';
+  return groups.length === 0 ? 'can order nobody here' : 'can order others';
+}

@@ -1,0 +1,100 @@
+/** The short form of an answer, for a cell of a table: the level in words, and a second line that says how. */
+
+import { type Actor, actorsOf } from '../../../custody/actors.ts';
+import type { Way } from '../../../custody/answers.ts';
+import { questions } from '../../../custody/judge.ts';
+import { compareLevels, levelWords } from '../../../custody/levels.ts';
+import { isApprovable, OBJECT_BUCKET, UNENCRYPTED } from '../../../custody/names.ts';
+import type { RatedParty, Rating } from '../model/report.ts';
+import { capitalize, joinWords, namesOf, partyWords } from '../words/party-names.ts';
+import type { Ladder, Standing } from './ladder.ts';
+import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
+
+export const ratingOf = (standing: Standing): Rating => ({
+  level: standing.level,
+  answer: levelWords(standing.level, whomWords(standing)),
+  how: howWords(standing),
+});
+
+export const rateParty = (ladder: Ladder, actor: Actor, isMain: boolean): RatedParty => ({
+  actor: actor.id,
+  name: capitalize(labelOfActor(ladder.judged, actor)),
+  role: isMain ? roleOfActor(ladder.judged, actor) : '',
+  group: groupOfActor(ladder.judged, actor),
+  isMain,
+  ...ratingOf(ladder.place(actor)),
+});
+
+/** Rates the main parties in their order, and then all others with the most able first. */
+export function rateEverybody(ladder: Ladder): readonly RatedParty[] {
+  const main = mainParties(ladder.judged);
+  const others = actorsOf(ladder.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
+  return [
+    ...main.map((actor) => rateParty(ladder, actor, true)),
+    ...others.map((actor) => rateParty(ladder, actor, false)).sort((a, b) => compareLevels(a.level, b.level)),
+  ];
+}
+
+function howWords(standing: Standing): string {
+  const { level, through, by, judged, actor, ways } = standing;
+  if (through !== undefined) return through === 'order' ? 'by an order to you' : 'when you reconnect';
+  if (level === 'not-known') return 'count it as yes';
+  if (level === 'only-through')
+    return ways.some(({ brings }) => brings === 'locked copy')
+      ? 'has only a locked copy'
+      : 'cannot do it alone';
+  if (level === 'no') {
+    if (actor.kind === 'authority') return 'can order nobody who can read it';
+    return hasCiphertext(standing) ? 'has only encrypted data' : 'has no way to the key';
+  }
+  if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';
+  const how = { M: 'can take the key', U: 'can use the key', P: 'sees it in transit' }[by];
+  return by === 'M' && isUnseen(standing) ? `${how}, unseen` : how;
+}
+
+/** Whether the actor has a way of its own that no log records. */
+export const isUnseen = ({ cells }: Standing): boolean =>
+  questions
+    .flatMap((question) => [cells[question], cells[question].fromNextStart])
+    .some((verdict) => verdict?.answer === 'alone' && verdict.seenBy === 'nobody');
+
+/** Whether a party of the actor stores the encrypted content of objects. */
+export const hasCiphertext = ({ judged, actor }: Standing): boolean =>
+  judged.world
+    .each('reader')
+    .some(({ party, place }) => place === OBJECT_BUCKET && actor.parties.includes(party));
+
+/** A longer list of helpers would not fit into a cell. */
+const MAX_WHOM_LENGTH = 48;
+
+/** Names the parties that are needed. It is `you` only if every way needs you. */
+export function whomWords(standing: Standing): string {
+  const { level, through, ways, judged, actor, isAlsoThroughYou } = standing;
+  if (level !== 'only-through' || through !== undefined) return 'you';
+  const isYours = groupOfActor(judged, actor) === 'yours';
+  const others = ways.filter(({ needs }) => isYours || needs.every(({ letter }) => letter !== 'T'));
+  if (others.length === 0) return 'you';
+  const sets = others.map((way) => new Set(helpersOf(standing, way)));
+  const smallest = sets.filter(
+    (set) => !sets.some((other) => other.size < set.size && other.isSubsetOf(set)),
+  );
+  const choices = new Set(smallest.map((set) => joinWords([...set].sort())));
+  const named = joinWords([...choices], 'or');
+  const you = isAlsoThroughYou || others.length < ways.length ? ' or you' : '';
+  return `${named.length > MAX_WHOM_LENGTH ? 'others' : named}${you}`;
+}
+
+function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): readonly string[] {
+  const signers = judged.world
+    .each('share')
+    .flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
+  const count = needs.reduce((sum, need) => sum + need.count, 0);
+  if (approvals || needs.every(({ of }) => of.every((party) => signers.includes(party))))
+    return [count === 1 ? 'a custodian' : `${count} custodians`];
+  // An outsider needs "the provider". One of the provider's own people needs a certain colleague.
+  const isOutside = groupOfActor(judged, actor) !== 'provider';
+  return needs.map(({ count: some, of }) => {
+    const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyWords(party))));
+    return names.size > 1 ? `${some} of ${namesOf([...names])}` : [...names].join();
+  });
+}

@@ -1,0 +1,89 @@
+/**
+ * The history of declarations: rows of table `declaration`, keyed by time. A row is added whenever the declarations,
+ * the server's user or its host have changed. Rows are never deleted, because past exposure depends on who had access
+ * at the time.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable, joinChanges } from '../../platform/database/table.ts';
+
+/** A fact about the outside world, as the settings declare it. */
+export interface Declared {
+  readonly fact: string;
+  readonly about: Readonly<Record<string, string>>;
+  readonly declaredBy: string;
+  readonly declaredAt: string;
+}
+
+/** The parties that were declared at a given time. */
+export interface Declaration {
+  readonly facts: readonly Declared[];
+  /** Where the server ran, and as which user of the operating system. */
+  readonly host: string;
+  readonly user: string;
+}
+
+export interface DeclaredSince extends Declaration {
+  /** Milliseconds since the epoch. */
+  readonly from: number;
+  /** The id of the journal entry that records the change. */
+  readonly event: string;
+}
+
+/** Declarations for the custody report, by time: `<time>`. */
+export const declarationTable = defineTable<DeclaredSince>({
+  name: 'declaration',
+  sinceSchema: 9,
+  secret: 'none',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+  charges: 'none',
+});
+
+/**
+ * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was edited or
+ * rolled back, and the parties of that time are unknown.
+ */
+export function missingDeclarations(
+  entries: readonly DeclarationsEntry[],
+  rows: readonly DeclaredSince[],
+): readonly DeclarationsEntry[] {
+  const known = new Set(rows.map(({ event }) => event));
+  const unlisted = entries.filter(({ id }) => id === undefined);
+  const deleted = entries.filter(({ id }) => id !== undefined && !known.has(id));
+  return [...unlisted, ...deleted];
+}
+
+/** Returns the history of declarations, oldest first. */
+export const declarationsIn = (rows: Rows): Promise<readonly DeclaredSince[]> =>
+  Array.fromAsync(scanAll(rows, declarationTable, ''), ({ value }) => value);
+
+/** Returns the new row for the caller to commit, or undefined if the declaration equals the last one. */
+export async function changedDeclaration(
+  rows: Rows,
+  now: number,
+  { facts, host, user }: Declaration,
+  event: string,
+): Promise<RowsChange | undefined> {
+  const last = (await declarationsIn(rows)).at(-1);
+  const value = { facts, host, user };
+  if (last !== undefined) {
+    const { from: _from, event: _event, ...before } = last;
+    if (isDeepStrictEqual(before, value)) return undefined;
+  }
+  // Keep the rows in order even if the clock was set back.
+  const from = Math.max(now, (last?.from ?? 0) + 1);
+  return joinChanges(
+    declarationTable.insert(idOf(from), { from, event, ...value }),
+    // Another node may be recording the same change.
+    declarationTable.expectEmpty({ prefix: '', after: last && idOf(last.from) }),
+  );
+}
+
+const idOf = (from: number): string => String(from).padStart(15, '0');

@@ -1,0 +1,74 @@
+/** The runs of `lockholm admin storage erase`. After an erasure, the database has no row under an earlier key. */
+
+import { hash } from 'node:crypto';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import {
+  bucketTable,
+  contentTables,
+  type EarlierKey,
+  isMarker,
+  materialOf,
+  UNKNOWN_MATERIAL,
+} from '../../services/s3/index.ts';
+
+/** Times are milliseconds since the epoch. */
+export interface Erasure {
+  readonly began: number;
+  readonly ended: number;
+  /** A digest for each bucket and material that still had a version. */
+  readonly inUse: readonly string[];
+}
+
+const erasureTable = settingTable.as<{ readonly runs: readonly Erasure[] }>();
+const ROW = 'object-erasures';
+/** If a run is forgotten, a later one takes its place, and more backups count. */
+const MAX_RUNS = 8;
+
+/** A collision only makes an earlier key count for longer. */
+const digestOf = (bucket: string, material: string): string =>
+  hash('sha256', `${bucket} ${material}`, 'base64').slice(0, 8);
+
+/** Returns the latest runs, oldest first. */
+export const listErasures = async (rows: Rows): Promise<readonly Erasure[]> =>
+  (await rows.get(erasureTable, ROW))?.value.runs ?? [];
+
+/** Finds the materials that are in use, erases all deleted rows, and records both. */
+export async function eraseAndRecord(
+  rows: Rows,
+  erase: () => Promise<void>,
+  now: () => number,
+): Promise<void> {
+  const began = now();
+  const inUse = new Set<string>();
+  for await (const { id, value: bucket } of scanAll(rows, bucketTable, '')) {
+    const materials = new Set<string>();
+    // A version may move between the tables during the scan, so read them twice.
+    for (const table of [...contentTables, ...contentTables])
+      for await (const { value } of scanAll(rows, table, `${id}/`)) {
+        if (isMarker(value)) continue;
+        materials.add(materialOf(value.wrap, bucket.account));
+      }
+    for (const material of materials) inUse.add(digestOf(id, material));
+  }
+  await erase();
+  const run = { began, ended: now(), inUse: [...inUse] };
+  await retryConflicts(async () => {
+    const stored = await rows.get(erasureTable, ROW);
+    const runs = [...(stored?.value.runs ?? []), run].slice(-MAX_RUNS);
+    await rows.commit(erasureTable.upsert(ROW, stored, { runs }));
+  });
+}
+
+/** Returns the last time at which a backup could get a row under the key, or undefined if one may still be on disk. */
+export function lastStored(
+  { bucket, material, time, remains }: EarlierKey,
+  runs: readonly Erasure[],
+): number | undefined {
+  const later = runs.filter(({ began }) => began > time);
+  if (!remains) return later[0]?.ended;
+  if (material === UNKNOWN_MATERIAL) return undefined;
+  return later.find(({ inUse }) => !inUse.includes(digestOf(bucket, material)))?.ended;
+}

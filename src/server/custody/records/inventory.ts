@@ -1,0 +1,162 @@
+/**
+ * Every secret that a server stores or derives (docs/internals/decisions/custody-inventory.md). The records are exhaustive, so a
+ * new kind of token, row secret, domain state key or derived key does not compile until it has an entry.
+ */
+
+import type { KdfPurpose } from '../../../base/crypto/kdf.ts';
+import { ENGINE, FRONT } from '../../../custody/names.ts';
+import type { DomainSecret } from '../../../keys/engine/protocol/binding.ts';
+import type { RowSecret } from '../../platform/database/table.ts';
+
+interface Tracked {
+  readonly openedBy: 'seal' | 'domain-key';
+  /** The process that has it in clear. */
+  readonly inMemoryOf: string;
+  readonly gives: string;
+  /** What makes a stolen copy useless. */
+  readonly endedBy: string;
+}
+
+/** The secrets in the database and its backups. collect/secrets.ts generates their facts. */
+export const trackedSecrets = {
+  'domain-key': {
+    openedBy: 'seal',
+    inMemoryOf: ENGINE,
+    gives: 'every token that is stored under it',
+    endedBy: 'rotate the domain key',
+  },
+  'session-key': {
+    openedBy: 'seal',
+    inMemoryOf: ENGINE,
+    gives: 'a session of any user or role of any account',
+    endedBy: 'end all sessions',
+  },
+  'key-material': {
+    openedBy: 'domain-key',
+    inMemoryOf: ENGINE,
+    gives: 'all data that is encrypted under it',
+    endedBy: 'encrypt the data again under a new key',
+  },
+  'access-key-secret': {
+    openedBy: 'domain-key',
+    inMemoryOf: ENGINE,
+    gives: 'the calls of its account',
+    endedBy: 'replace the access keys',
+  },
+  'store-credential': {
+    openedBy: 'domain-key',
+    inMemoryOf: FRONT,
+    gives: 'the use of all keys of a custom key store',
+    endedBy: 'disconnect the key store while the data is not needed',
+  },
+} as const satisfies Readonly<Record<string, Tracked>>;
+export type TrackedKind = keyof typeof trackedSecrets;
+
+/**
+ * A name means that only the holders of that secret obtain this one, and gain nothing more by it. collect/machine.ts
+ * has the facts of the seal, and collect/hsm.ts those of an HSM's storage key and unlock code.
+ */
+type Entry = TrackedKind | 'seal' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
+
+const noContent = { harmless: 'It opens headers, metadata and lists of parts, but no content.' };
+const bucketLayer = {
+  harmless:
+    'It opens what a backup in a folder has in clear. The server’s user counts as reading that anyway.',
+};
+const noSecret = { harmless: 'It has no secret.' };
+
+/** Covers every kind of token, and the member `secret` of every table. */
+export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
+  'key-material': 'key-material',
+  's3-root': 'key-material',
+  'access-key-secret': 'access-key-secret',
+  'store-credential': 'store-credential',
+  'import-key': { harmless: 'It opens only wrapped material, which is never stored. No backup has it.' },
+  'domain-state': 'seal',
+  'bucket-key': noContent,
+  // collect/earlier-keys.ts covers the materials that it was under before.
+  'data-key': 'key-material',
+};
+
+export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
+  keys: 'domain-key',
+  current: 'domain-key',
+  sessionKeys: 'session-key',
+  // Forging a row needs the database, where the seal opens everything. Both are replaced together.
+  rowKey: 'seal',
+  formerRowKey: 'seal',
+  materialIdKey: {
+    harmless: 'It confirms a guess of a whole key, and yields the log’s key, which only signs.',
+  },
+  fingerprintKey: { harmless: 'It only confirms a guess of a whole key.' },
+};
+
+export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
+  'backup-file': bucketLayer,
+  'backup-key': bucketLayer,
+  'backup-name': bucketLayer,
+  'backup-name-iv': bucketLayer,
+  'domain-state': 'seal',
+  'hsm-backup': 'hsm-storage-key',
+  'hsm-code-proof': 'hsm-unlock-code',
+  'hsm-host': 'seal',
+  'hsm-host-secret': 'seal',
+  'hsm-log': 'hsm-storage-key',
+  'hsm-message': 'key-material',
+  'hsm-peer': noContent,
+  'hsm-superblock': 'hsm-storage-key',
+  'hsm-unlock': 'hsm-unlock-code',
+  'hsm-unlock-code': 'hsm-unlock-code',
+  'log-key': { harmless: 'It signs checkpoints and reports, and opens nothing.' },
+  'object-head': noContent,
+  'object-key': 'key-material',
+  'object-manifest': 'key-material',
+  'object-part': 'key-material',
+  'object-parts': noContent,
+  'object-stream': 'key-material',
+  'object-sums': 'key-material',
+  's3-root': 'key-material',
+  'seal-content': 'seal',
+  'seal-slot': 'seal',
+  'snapshot-checksum': 'key-material',
+  'symmetric-default': 'key-material',
+  'volume-attachment': 'key-material',
+};
+
+/** What a file has, or what opens it. `rows` stands for all of `rowSecrets`. A test lists real folders. */
+type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
+
+export const dataFolderFiles: Files = [
+  [/^seal(?:\.new|\.generation-[0-9]+(?:\.new)?)?$/, 'seal'],
+  [/^seal-pin-refused$/, noSecret],
+  [/^credentials$/, 'access-key-secret'],
+  [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
+  [/^objects\//, 'key-material'],
+  [
+    /^orders\//,
+    { harmless: 'Only the authority opens it, and collect/disclosures.ts counts that it has the content.' },
+  ],
+  [/^volumes\/[^/]+\/slots-/, 'key-material'],
+  [/^volumes\/(?:lock\.|[^/.]+\/(?:[^/.]+\.map|writers$))/, noSecret],
+  [/^hsm(?:-backups)?\//, 'hsm-storage-key'],
+  [
+    /^spare-images\//,
+    { harmless: 'Opening one needs the recovery key, which counts as being beside the files of its HSMs.' },
+  ],
+  [
+    /^tls\//,
+    { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
+  ],
+  [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
+  [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
+  [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
+  [/^(?:front-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
+  [/^(?:VERSION|node|held|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/, noSecret],
+];
+
+export const backupFiles: Files = [
+  [/^(?:points|snapshots|partial)\//, 'rows'],
+  [/^(?:ranges\/|files\/\w\w\/(?:objects|volume-blocks|volume-changes)\+)/, 'key-material'],
+  [/^(?:clusters\/|files\/\w\w\/hsm-backups\+)/, 'hsm-storage-key'],
+  [/^(?:content\/|start\/|end\/|files\/\w\w\/(?:journal|volume-captures)\+|repository\.json$)/, noSecret],
+];

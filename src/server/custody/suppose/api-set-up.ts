@@ -1,0 +1,40 @@
+/** Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first account. */
+
+import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
+import { validationError } from '../../../base/errors.ts';
+import { type AccountId, FIRST_ACCOUNT } from '../../../base/ids.ts';
+import { type Law, parseLaw, unknownLaw } from '../../../custody/laws.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { setUpOf, supposeSetUp } from './set-up.ts';
+
+export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
+  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
+  const host =
+    typeof machine === 'string'
+      ? { Machine: machine, HostLaws: [] }
+      : ({ Machine: 'rented', Host: machine.name, HostLaws: machine.laws } as const);
+  return { RunBy: runBy, ...host, OperatorLaws: operatorLaws, YourLaws: yourLaws };
+}
+
+/** Returns the sources of a server with that set-up. Throws a validation error for an unknown law. */
+export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
+  const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
+  return supposeSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
+    runBy: RunBy,
+    operatorLaws: parseLaws(OperatorLaws),
+    machine: Machine === 'rented' ? { name: Host, laws: parseLaws(HostLaws) } : Machine,
+    yourLaws: parseLaws(YourLaws),
+  });
+}
+
+/** Each law adds a column to evaluate. */
+const MAX_LAWS = 10;
+
+function parseLaws(texts: readonly string[]): readonly Law[] {
+  if (texts.length > MAX_LAWS) throw validationError(`A list of laws can have at most ${MAX_LAWS}.`);
+  return texts.map((text) => {
+    const law = parseLaw(text);
+    if (law === undefined) throw validationError(unknownLaw(text));
+    return law;
+  });
+}

@@ -1,0 +1,52 @@
+/** Derives the facts of Lockholm on your own machine, in front of the provider's bucket, from those of this server. */
+
+import { assumed, withBasis } from '../../../custody/basis.ts';
+import { withDefaults } from '../../../custody/defaults.ts';
+import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
+import { FRONT, OBJECT_BUCKET } from '../../../custody/names.ts';
+import { Parties } from '../../../custody/parties.ts';
+import { World } from '../../../custody/rules/clause.ts';
+import { groupOfParty } from '../rate/main-parties.ts';
+
+const supposed = assumed('the server runs on your own machine');
+
+/** These facts give a party a power over a machine, a place or a secret. */
+const powers: readonly Fact['fact'][] = [
+  'root',
+  'provider',
+  'account',
+  'reader',
+  'keeper',
+  'share',
+  'chooses',
+  'net',
+];
+
+/**
+ * You take over every power of the provider, which keeps only the bucket. The new server has a new seal and new keys,
+ * so nothing that the provider or its former staff had before counts.
+ */
+export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
+  const { facts } = withDefaults({
+    at,
+    facts: [...given, ...withBasis(supposed, { fact: 'tls', process: FRONT })],
+  });
+  const world = new World({ at, facts });
+  const parties = new Parties(world);
+  const all = factsOfKind(facts, 'party');
+  const you = all.find(({ kind, owner }) => kind === TENANT && owner === TENANT)?.party ?? TENANT;
+  const provider = all.flatMap(({ party }) =>
+    groupOfParty({ parties, world }, party) === 'provider' ? party : [],
+  );
+  const isTheirs = (party: string) =>
+    provider.includes(party) || parties.kind(party) === 'former-administrator';
+  const moved = facts.flatMap((fact): readonly Fact[] => {
+    if (!('party' in fact) || !isTheirs(fact.party) || ['party', 'law', 'disclosed'].includes(fact.fact))
+      return [fact];
+    return powers.includes(fact.fact) ? [{ ...fact, party: you, basis: supposed }] : [];
+  });
+  const bucket = provider.map((party): FactWithoutBasis => ({ fact: 'reader', party, place: OBJECT_BUCKET }));
+  const hosts = factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) => (role === 'front' ? host : []));
+  const owned = hosts.map((host): FactWithoutBasis => ({ fact: 'provider', party: you, host }));
+  return { at, facts: [...moved, ...withBasis(supposed, ...bucket, ...owned)] };
+}

@@ -1,0 +1,25 @@
+/** Facts of a stopped server, derived from those of the running one. */
+import { assumed } from '../../../custody/basis.ts';
+import type { Fact, Facts } from '../../../custody/facts.ts';
+
+const supposed = assumed('the report was requested for a stopped server');
+
+const INTRUDER = 'thief-of-running-machine';
+
+/**
+ * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the calls that
+ * they accept. Processes on other or unknown hosts keep running.
+ */
+export const factsWhileStopped = ({ at, facts }: Facts, host: string): Facts => ({
+  at,
+  facts: facts.flatMap((fact) => whenOff(fact, host)),
+});
+
+function whenOff(fact: Fact, host: string): readonly Fact[] {
+  // Approvals need a running front.
+  if (fact.fact === 'approve') return [];
+  if (fact.fact === 'proc' && fact.host === host) return [{ ...fact, state: 'stop', basis: supposed }];
+  // Nobody breaks into a machine that is off. Whoever takes it is the thief.
+  if ('party' in fact && fact.party === INTRUDER) return [];
+  return [fact];
+}

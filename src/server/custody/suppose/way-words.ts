@@ -1,0 +1,136 @@
+/**
+ * The names and steps of the ways to encrypt, worded for the reader's set-up. "Your own machine" tells a provider's
+ * tenant what to do, but a reader whose server is already on that machine would take it for the same one.
+ *
+ * A step that starts in lower case is a command, to run where the question was asked. Any other step is a sentence,
+ * which may end in a colon and a command to run elsewhere. Words in capitals are for the reader to fill in.
+ */
+
+import type { SetUp, WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { hasProvider, isOnYourMachine, isUndeclared } from '../../../custody/set-up-words.ts';
+import type { Machine } from '../collect/sources.ts';
+import type { ReporterParts } from '../model/parts.ts';
+import { declaredSetUp } from './api-set-up.ts';
+
+/** What the wording depends on. */
+export interface Audience {
+  readonly account: AccountId;
+  readonly setUp: SetUp;
+  /** Whether the reader is a tenant who cannot work on the server's machine. */
+  readonly needsOperator: boolean;
+  /** Whether other machines can call the server over HTTPS. */
+  readonly isReachable: boolean;
+}
+
+export async function audienceOf(
+  sources: ReporterParts,
+  account: AccountId,
+  { endpoint, listensBeyondHost }: Machine,
+): Promise<Audience> {
+  const setUp = await declaredSetUp(sources, account);
+  return {
+    account,
+    setUp,
+    needsOperator: sources.viewer !== undefined && setUp.RunBy === 'provider',
+    isReachable: listensBeyondHost && endpoint.startsWith('https:'),
+  };
+}
+
+export interface WayWords {
+  readonly name: string;
+  readonly about: string;
+  readonly steps: readonly string[];
+}
+
+/** The names for a server that is declared to be on another company's machine. */
+export const wayNames: Readonly<Record<WayId, string>> = {
+  'default-key': 'Tick the box',
+  'customer-key': 'Your own KMS key',
+  'imported-key': 'Bring your own key',
+  'exported-key': 'Made in an HSM, exported to KMS',
+  'key-store': 'HSMs on this server',
+  'own-hsms': 'HSMs on your own machine',
+  'own-hsms-disconnected': 'The same, disconnected',
+  'own-server': 'Lockholm on your own machine',
+};
+
+/** Names the place of HSMs that are not on the server's machine, which may be the reader's own too. */
+export const hsmPlace = ({ setUp }: Audience): string =>
+  hasProvider(setUp) && !isUndeclared(setUp) ? 'your own machine' : 'a second machine';
+
+export function describeWay(id: WayId, audience: Audience): WayWords {
+  const words = (about: string, ...steps: readonly string[]) => ({ name: wayNames[id], about, steps });
+  switch (id) {
+    case 'default-key':
+      return words('The default key', 'aws s3 mb s3://BUCKET');
+    case 'customer-key':
+      return words('You choose who may use it', 'lockholm key create NEW_KEY');
+    case 'imported-key':
+      return words(
+        'The server gets a copy',
+        'aws kms create-key --origin EXTERNAL',
+        'Import your key material: docs/use/byok.md.',
+      );
+    case 'exported-key':
+      return words(
+        'The server gets a copy',
+        'Run an HSM for a few hours, and import its key: docs/use/hsm-to-kms.md.',
+      );
+    case 'key-store':
+      return words(
+        'A key store in software',
+        'lockholm key-store create NEW_STORE',
+        'lockholm key create NEW_KEY --key-store NEW_STORE',
+      );
+    case 'own-hsms':
+      return {
+        ...words('A key store that you hold', ...ownHsmSteps(audience)),
+        name: `HSMs on ${hsmPlace(audience)}`,
+      };
+    case 'own-hsms-disconnected':
+      return words(
+        'You cannot read the data either',
+        ...ownHsmSteps(audience),
+        'lockholm key-store disconnect NEW_STORE',
+      );
+    case 'own-server':
+      return {
+        ...words('The provider keeps only the bucket', ...ownServerSteps(audience)),
+        ...(isOnYourMachine(audience.setUp) && {
+          name: 'Objects in a provider’s bucket',
+          about: 'The keys stay with you',
+        }),
+      };
+  }
+}
+
+function ownHsmSteps(audience: Audience): readonly string[] {
+  return [
+    'Install Lockholm on a machine of yours that is not the server’s. HSM_ADDRESS is its IP address.',
+    ...(audience.needsOperator ? ADMIT_TENANT : admitOwnMachine(audience)),
+    'On that machine, keep this running: lockholm hsm host --profile PROFILE --provider nobody --data hsms',
+    'On that machine: lockholm key-store create NEW_STORE --profile PROFILE',
+    'Move the folder lockholm-secrets off that machine, keep two copies, and record that with the command that was printed.',
+    'lockholm key create NEW_KEY --key-store NEW_STORE',
+  ];
+}
+
+const ADMIT_TENANT = [
+  'Ask the operator to add HSM_ADDRESS to the setting hsm-allow-list.',
+  'Copy your AWS profile, PROFILE, to that machine. It needs an address of the server with HTTPS.',
+];
+
+const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] => [
+  isReachable
+    ? 'Add HSM_ADDRESS to the server’s setting hsm-allow-list, and reload its settings.'
+    : 'Restart the server so that the two can reach each other, with: --listen SERVER_ADDRESS:4566 --tls auto --hsm-allow-list HSM_ADDRESS',
+  `lockholm account create-access-key ${account} --out hsms.join`,
+  'Move the file hsms.join to that machine, and run there: lockholm account join hsms.join --profile PROFILE',
+];
+
+/** The declaration comes first, because the answers assume the worst about the time before it. */
+const ownServerSteps = ({ setUp }: Audience): readonly string[] => [
+  `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
+  'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
+];

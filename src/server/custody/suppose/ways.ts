@@ -1,0 +1,62 @@
+/** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/internals/decisions/custody-levels.md#what-if. */
+
+import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { MaterialHistory } from '../collect/key-history.ts';
+import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from '../model/cost.ts';
+import { exportToKms, NEW_KEY, newClusters, newMaterial } from './what-if.ts';
+
+/** The words and steps of a way depend on the set-up, and are in way-words.ts. */
+export interface Way {
+  /** AWS's list price for a month. */
+  readonly usd: number;
+  readonly supposed?: FoundSubject['supposed'];
+  material(account: AccountId, now: number): MaterialHistory;
+}
+
+const KEY = keyMonth(0);
+
+const ownHsms: Way = { usd: KEY, material: (account, now) => newMaterial(account, now, newClusters.own) };
+
+export const ways: Readonly<Record<WayId, Way>> = {
+  'default-key': { usd: 0, material: newMaterial },
+  'customer-key': { usd: KEY, material: newMaterial },
+  'imported-key': {
+    usd: KEY,
+    supposed: { hasSoleCopy: true },
+    material: (account, now) => ({ ...newMaterial(account, now), wasOutside: true }),
+  },
+  'exported-key': {
+    usd: KEY,
+    material: (account, now) => exportToKms(newMaterial(account, now, newClusters.onServer), now),
+  },
+  'key-store': {
+    usd: KEY + hsmMonth({ total: 0, present: HSMS_OF_A_STORE }),
+    material: (account, now) => newMaterial(account, now, newClusters.onServer),
+  },
+  'own-hsms': ownHsms,
+  'own-hsms-disconnected': { ...ownHsms, supposed: { isDisconnected: true } },
+  'own-server': { usd: 0, supposed: { isOnOwnServer: true }, material: newMaterial },
+};
+
+const PREFIX = 'way:';
+
+/** Returns the name by which a question refers to a new key of a way. */
+export const wayName = (id: WayId): string => PREFIX + id;
+
+/** Returns the way that a subject's name refers to, if any. */
+export const wayNamed = (name: string): WayId | undefined =>
+  (Object.keys(ways) as WayId[]).find((id) => wayName(id) === name);
+
+/** Returns a new key of an account as a subject. */
+export const waySubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
+  kind: 'key',
+  name: wayName(id),
+  account,
+  aliases: ['a new key'],
+  subject: { key: NEW_KEY },
+  under: [],
+  keys: [{ nameInFacts: NEW_KEY, account, isSupposed: true, materials: [ways[id].material(account, now)] }],
+  supposed: ways[id].supposed,
+});
