@@ -15,6 +15,7 @@ export const programs = [
   'keys/hsm-host/broker/main',
   'keys/volume-host/main',
   'server/front/main',
+  'server/operator/init/check-main',
   'keys/seal/device-main',
   'server/services/s3/content/body-worker',
   'server/custody/thread/worker',
@@ -24,5 +25,5 @@ export const programs = [
 ] as const;
 
 /** Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation. */
-export const programFile = (program: (typeof programs)[number]): string =>
+export const programFile = (program: 'main' | (typeof programs)[number]): string =>
   join(programFolder, `${program}${extname(import.meta.filename)}`);

@@ -1,7 +1,11 @@
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { cloneExports } from '../base/processes/clone-exports.ts';
+import { childEnvironment } from '../base/processes/environment.ts';
+import { programFile } from '../base/program-file.ts';
 import type { RunningServer, ServerSummary } from '../server/supervisor/running-server.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, quoteForShell } from './output.ts';
@@ -139,19 +143,21 @@ async function showConsole(served: ServerSummary): Promise<void> {
   );
 }
 
-/** Asks the API, with the access key that the user can read in the data folder. Rejects if that is missing or refused. */
+/**
+ * Runs `lockholm console`, with the access key that the user can read in the data folder. Rejects if that is missing or
+ * refused. It is another process, because this one has the root key and should load no client of the APIs.
+ */
 async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
-  const [{ ApiClient }, { loadProfile }, model] = await Promise.all([
-    import('./api-client.ts'),
-    import('./api-profile.ts'),
-    import('../base/aws/shapes/lockholm.ts'),
-  ]);
-  const files = {
+  const env = {
+    ...childEnvironment(),
+    LOCKHOLM_DATA: data,
     AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
     AWS_CONFIG_FILE: join(data, 'config'),
   };
-  const client = new ApiClient(await loadProfile({ data, endpointUrl: endpoint }, files));
-  return (await client.call(model, 'CreateSignInLink', {})).Url;
+  const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
+  // A lockholm.yaml in the current folder may be valid only with the server's flags.
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env, cwd: data });
+  return stdout.trim();
 }
 
 const howToUseDev = (endpoint: string): readonly string[] => [

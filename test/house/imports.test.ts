@@ -61,7 +61,7 @@ test('there are no import cycles, even through types and dynamic imports', () =>
   assert.deepEqual(circles, []);
 });
 
-test('commands start without loading a service, except to check an init file', () => {
+test('commands start without loading a service', () => {
   const loaded = new Set(
     sourceFiles().filter((path) => /^src\/(?:cli\/(?!init)|main|server\/supervisor\/serve)/.test(path)),
   );

@@ -22,20 +22,29 @@ export interface Process {
   readonly opens: readonly (keyof typeof sensitiveCode)[];
 }
 
+export const supervisor: Process = {
+  name: 'supervisor (`lockholm serve`)',
+  entries: [
+    'main.ts',
+    'cli/serve.ts',
+    'server/supervisor/serve.ts',
+    'server/supervisor/check.ts',
+    'server/supervisor/temporary-data.ts',
+  ],
+  secrets:
+    'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
+    'the settings, and the pre-shared keys of hosts.',
+  opens: ['the seal'],
+};
+
 export const processes: readonly Process[] = [
+  supervisor,
   {
-    name: 'supervisor (`lockholm serve`)',
-    entries: [
-      'main.ts',
-      'cli/serve.ts',
-      'server/supervisor/serve.ts',
-      'server/supervisor/check.ts',
-      'server/supervisor/temporary-data.ts',
-    ],
+    name: 'check of init files',
+    entries: ['server/operator/init/check-main.ts'],
     secrets:
-      'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
-      'the settings, the pre-shared keys of hosts, and the secrets in init files. It loads the services to check those files.',
-    opens: ['the seal', 'S3 objects'],
+      'The secrets in init files. It loads the services to check those files, and ends before the seal is opened.',
+    opens: ['S3 objects'],
   },
   {
     name: 'front, with its threads',

@@ -1,13 +1,12 @@
 /** Runs Lockholm as the service will: as its user, and with the settings file alone. */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { extname, join } from 'node:path';
-import { programFolder } from '../../base/program-file.ts';
+import { programFile } from '../../base/program-file.ts';
 import { Failure } from '../failure.ts';
 import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';
 
-const MAIN = join(programFolder, `main${extname(import.meta.filename)}`);
+const MAIN = programFile('main');
 const START_MS = 120_000;
 /** No client may reach the server yet, and the real ports may be in use. */
 const PRIVATE = ['--listen=127.0.0.1:0', '--admin-listen=', '--console-listen=off', '--nodes=1'];

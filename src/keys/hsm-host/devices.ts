@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { parse } from 'yaml';
+import { DEVICE_NAME } from '../../base/aws/device-tag.ts';
 import { parseAccountId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { DEVICE_NAME } from '../hsm/protocol/values.ts';
 import type { TokenSettings } from '../pkcs11/token.ts';
 
 export interface Device extends TokenSettings {

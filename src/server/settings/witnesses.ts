@@ -1,7 +1,6 @@
 /** The witnesses of a server without custodians: docs/operate/verify-log.md. */
 import { messageOf } from '../../base/errors.ts';
-import type { Witness } from '../../verify/log/witnesses.ts';
-import { checkWitnesses } from '../../verify/log/witnesses.ts';
+import { checkWitnesses, type Witness } from '../../verify/log/witnesses.ts';
 import { list, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row } from './row.ts';

@@ -24,6 +24,7 @@ import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from '../startup/endpoint.ts';
+import { checkInit } from './init-check.ts';
 
 /** Runs the checks that only read. Rejects with advice for the operator. */
 export async function checkEveryStart(settings: Settings): Promise<void> {
@@ -39,12 +40,6 @@ export async function checkEveryStart(settings: Settings): Promise<void> {
   }
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
-}
-
-/** Validates the init file, or rejects with InitError. The validator is imported lazily because it is slow to load. */
-async function checkInit(path: string): Promise<void> {
-  const { readInit } = await import('../operator/init/file.ts');
-  readInit(path);
 }
 
 /**

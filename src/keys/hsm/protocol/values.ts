@@ -112,7 +112,6 @@ export const LINEAGE = /^[0-9a-f]{32}$/;
 /** Whether this is a number of milliseconds since 1970 that can be shown as a date. */
 export const isTime = (time: number): boolean =>
   Number.isInteger(time) && time >= 0 && time < Date.UTC(10_000);
-export const DEVICE_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/;
 export const MAX_PIN = 256;
 export const MAX_USERS = 1024;
 /** The stored objects of a cluster, including certificates. */

@@ -2,8 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
-import type { Region } from '../../../base/ids.ts';
-import { OPERATOR_ACCOUNT } from '../../../base/ids.ts';
+import { OPERATOR_ACCOUNT, type Region } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 

@@ -1,7 +1,6 @@
 /** Clusters whose keys are in a device: docs/operate/devices.md. */
-import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
+import { DEVICE_NAME, DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import type { Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
-import { DEVICE_NAME } from '../../../../keys/hsm/protocol/values.ts';
 import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
 import type { BackupRecord } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
