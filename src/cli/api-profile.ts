@@ -2,21 +2,17 @@
  * Finds the endpoint and credentials for calls to the public APIs (AWS SDKs and Tools reference guide, "Shared config
  * and credentials files"). There is no default endpoint, so a call never goes to AWS by accident.
  */
+import { type OrUndefined, optionGroup, type OptionsOf } from './options.ts';
+import { type ServerOptions } from './program.ts';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { Command } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { readFileIfExists } from '../base/files/durable-file.ts';
 import { type AwsCredentials, credentialsIn, parseSection } from '../server/platform/bucket/aws-files.ts';
 import { Failure } from './failure.ts';
 
-export interface ProfileOptions {
-  readonly data: string;
-  readonly profile?: string | undefined;
-  readonly endpointUrl?: string | undefined;
-  readonly region?: string | undefined;
-}
+
 
 export interface Profile {
   readonly endpoint: URL;
@@ -33,11 +29,13 @@ export interface Profile {
 type ProfileSettings = Readonly<Record<string, string | undefined>>;
 
 /** Adds the options of `ProfileOptions`, except `--data`. */
-export const addProfileOptions = (command: Command): Command =>
+export const addProfileOptions = optionGroup((command) =>
   command
     .option('--profile <name>', 'call the server with this profile of the AWS config and credentials files')
     .option('--endpoint-url <url>', "the server's address (default: the profile's endpoint_url)")
-    .option('--region <name>', "the region (default: the profile's)");
+    .option('--region <name>', "the region (default: the profile's)"));
+
+export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
 
 /**
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the user's

@@ -5,17 +5,12 @@ import { parseSignedFile } from '../verify/approvals/documents.ts';
 import { formatFile, readText } from './custodians/files.ts';
 import { signFile } from './custodians/sign.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import type { ServerOptions } from './orders/show.ts';
 import { print, printJson, printNotice, quoteForShell } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { runSigned } from './run.ts';
 
-interface Options extends ServerOptions {
-  readonly key: string;
-  readonly yes?: boolean;
-  readonly run?: boolean;
-}
+
 
 export function registerApprove(program: Command): void {
   const command = program
@@ -25,7 +20,7 @@ export function registerApprove(program: Command): void {
     .requiredOption('--key <file>', 'your SSH key; its .pub file if ssh-agent has the key', parsePath)
     .option('--run', 'then carry it out on the server, because yours is the last signature that it needs')
     .option('--yes', 'do not ask');
-  addServerOptions(command).action(async (path: string, options: Options) => {
+  addServerOptions(command).action(async (path, options) => {
     const { key, yes, run, json } = options;
     if (run && path === '-')
       throw new Failure('--run needs a file, which keeps your signature if the server refuses.', EXIT_USAGE);

@@ -4,7 +4,7 @@ import * as model from '../base/aws/shapes/lockholm.ts';
 import { isLoopback } from '../base/net/loopback.ts';
 import { ApiClient } from './api-client.ts';
 import { print, printJson, printNotice } from './output.ts';
-import { addTaskOptions, type TaskOptions } from './task.ts';
+import { addTaskOptions } from './task.ts';
 
 export function registerConsole(program: Command): void {
   const command = program
@@ -12,7 +12,7 @@ export function registerConsole(program: Command): void {
     .summary('print a link that signs you in to the web console')
     .description('print a link that signs you in to the web console, once, within five minutes')
     .option('--open', 'also open it in the browser; other users of this machine can see it until it is used');
-  addTaskOptions(command).action(async (options: TaskOptions & { readonly open?: boolean }) => {
+  addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const link = await api.call(model, 'CreateSignInLink', {});
     if (options.open) openBrowser(link.Url);

@@ -1,10 +1,10 @@
-import type { Command } from 'commander';
+import { optionGroup } from './options.ts';
 import type { Flags } from './program.ts';
 
 /** Merges flags, environment and settings file. */
 export type StoreSettings = (flags: Flags) => Readonly<Record<'store' | 'storePasswordFile', string | null>>;
 
-export const addStoreOptions = (command: Command): Command =>
+export const addStoreOptions = optionGroup((command) =>
   command
     .option('--store <url>', 'the database, postgres://USER@HOST/DATABASE (LOCKHOLM_STORE)')
-    .option('--store-password-file <file>', 'a file with its password (LOCKHOLM_STORE_PASSWORD_FILE)');
+    .option('--store-password-file <file>', 'a file with its password (LOCKHOLM_STORE_PASSWORD_FILE)'));

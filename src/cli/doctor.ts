@@ -31,7 +31,7 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
       'after',
       '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',
     )
-    .action(async ({ accept = [], json }: { accept?: readonly string[]; json?: boolean }, self: Command) => {
+    .action(async ({ accept = [], json }, self) => {
       const Findings = await runChecks(await examine(givenFlags(self), parts), accept);
       const problems = Findings.filter(({ Level }) => Level === 'problem').length;
       if (json) printJson({ Clean: problems === 0, Findings });

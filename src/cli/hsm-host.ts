@@ -1,3 +1,4 @@
+import { optionGroup } from './options.ts';
 import { type Command, Option } from 'commander';
 import { OWN_HARDWARE } from '../custody/laws.ts';
 import type { BackupTarget } from '../keys/hsm-host/backup-target.ts';
@@ -48,7 +49,7 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
       '--zones <zones>',
       'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
     );
-  addRecoveryOptions(command).action(async (options: Options, self: Command) => {
+  addRecoveryOptions(command).action(async (options, self) => {
     const plan = await planMachine(options);
     const given = { ...plan?.defaults, ...givenFlags(self) };
     const folder = await inspect(given);
@@ -75,7 +76,7 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
   });
 }
 
-const addRecoveryOptions = (command: Command): Command =>
+const addRecoveryOptions = optionGroup((command) =>
   command
     .addOption(
       new Option(
@@ -101,7 +102,7 @@ const addRecoveryOptions = (command: Command): Command =>
       'with --restore: use the backups in this folder instead of the server’s',
       parsePath,
     )
-    .option('--yes', 'with --restore: do not ask');
+    .option('--yes', 'with --restore: do not ask'));
 
 async function planReplacement(options: Options, folder: HostFolder) {
   const { restore, from, profile } = options;

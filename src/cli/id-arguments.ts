@@ -9,7 +9,7 @@ export const ACCOUNT_HELP = 'its name, or its id of twelve digits';
 /** Replaces the name in each argument or option called `account` by the account's id, before the command runs. */
 export function resolveAccountNames(program: Command): void {
   program.hook('preAction', async (_, command) => {
-    const { account, ...target } = command.opts<Target & { readonly account?: string }>();
+    const { account, ...target } = command.opts() as Target & { readonly account?: string };
     if (typeof account === 'string') command.setOptionValue('account', await findAccountId(account, target));
     const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
     const given: unknown = command.processedArgs[index];

@@ -20,13 +20,7 @@ import { showCostOfSeal, showNextSteps, showSecrets, showSharedDisks, startComma
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
-interface Options {
-  readonly dryRun?: boolean;
-  readonly anotherNode?: boolean;
-  readonly restore?: string;
-  readonly at?: number;
-  readonly share?: readonly string[];
-}
+
 
 /** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/task-commands.md#setting-up-a-server. */
 export function registerInit(program: Command): void {
@@ -49,7 +43,7 @@ export function registerInit(program: Command): void {
   addShareOption(command);
   for (const { key, takes, text } of questions) command.option(`--${key} ${takes}`, text);
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
-  command.action(async ({ dryRun = false, anotherNode, restore, at, share }: Options) => {
+  command.action(async ({ dryRun = false, anotherNode, restore, at, share }) => {
     refuseArguments(command.args);
     const flags = givenFlags(command);
     const given = readAnswers(

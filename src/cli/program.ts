@@ -1,7 +1,8 @@
 /** Builds the command line: parsing, the data folder, errors and exit codes. */
+import { optionGroup, setElsewhere, type OptionsOf } from './options.ts';
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { Command, CommanderError, Help } from 'commander';
+import { Command, CommanderError, Help, type CommandUnknownOpts } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
 import { findInstalledFile } from './init/layout.ts';
 import { findSettingsFile } from './settings-file.ts';
@@ -55,14 +56,14 @@ export function resolveDataFolders(program: Command, find: FindData): void {
   });
 }
 
-const hasOption = (command: Command, name: string): boolean =>
+const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
   command.options.some((option) => option.attributeName() === name);
 
 /**
  * Makes the settings of `lockholm init` the default of `--config`, unless the command is about another data folder.
  * A command that starts a server never gets them, because a trial would then use the real seal and backup.
  */
-function useInstalledSettings(command: Command, find: FindData): void {
+function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
   const isStart = ['serve', 'host'].includes(command.name()) && flags.check === undefined;
   if (isStart || !hasOption(command, 'config') || findSettingsFile(flags.config) !== undefined) return;
@@ -82,20 +83,25 @@ function mayBePlanted(path: string): boolean {
 }
 
 /** Returns the flags that were given on the command line, without defaults. */
-export function givenFlags(command: Command): Flags {
-  const given = Object.entries(command.opts<Record<string, unknown>>())
+export function givenFlags(command: CommandUnknownOpts): Flags {
+  const given = Object.entries(command.opts())
     .filter(([name]) => command.getOptionValueSource(name) === 'cli')
     .map(([name, value]) => [name, value === true ? 'true' : value])
     .filter((entry): entry is [string, string] => typeof entry[1] === 'string');
   return Object.fromEntries(given);
 }
 
+/** `resolveDataFolders` gives each command with `--data` a folder, also if the flag is left out. */
+export const withDataFolder = setElsewhere<{ data: string }>();
+
 /** Adds the options that locate the server, and `--json`. */
-export const addServerOptions = (command: Command): Command =>
-  command
+export const addServerOptions = optionGroup((command) =>
+  withDataFolder(command)
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .option('--json', 'print JSON');
+    .option('--json', 'print JSON'));
+
+export type ServerOptions = OptionsOf<typeof addServerOptions>;
 
 /** Runs a command and returns the exit code: 0, 1 for a failure, 2 for wrong use of the command line. */
 export async function runProgram(

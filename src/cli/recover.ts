@@ -1,18 +1,13 @@
 /** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
 import type { Command } from 'commander';
 import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';
-import { type RequestOptions, withRequestOptions } from './custodians/request.ts';
+import { withRequestOptions } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { findHoldStep } from './recover/holds.ts';
-import { type Decisions, findSteps, type Step } from './recover/steps.ts';
+import { findSteps, type Step } from './recover/steps.ts';
 
-interface Options extends RequestOptions, Decisions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-  readonly keep?: boolean;
-}
+
 
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program
@@ -28,7 +23,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
   addSealOptions(addBucketOptions(command, settings), settings).action(
-    async (options: Options, self: Command) => {
+    async (options, self) => {
       const { data, json, yes, keep = false } = options;
       const shown: Step[] = [];
       const show = (step: Step): void => {

@@ -1,11 +1,12 @@
 /** `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
 
+import { type OptionsOf } from './options.ts';
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../base/aws/shapes/kms.ts';
 import type { BackupDescription } from '../server/backup/operations/describe-backup.ts';
 import { isBucketUrl } from '../server/platform/bucket/settings.ts';
 import { ApiClient, ApiFailure } from './api-client.ts';
-import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
+import { addProfileOptions, findServer } from './api-profile.ts';
 import { withTarget } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
@@ -17,13 +18,7 @@ import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
 import { countUploads, documentOf, listVersions, type Scope } from './rekey/objects.ts';
 import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
 
-interface Options extends ProfileOptions {
-  readonly key: string;
-  readonly alsoBefore?: number;
-  readonly acceptRetention?: true;
-  readonly exact?: true;
-  readonly json?: boolean;
-}
+
 
 const CONCURRENT_COPIES = 8;
 /** The run stops after this many, because the cause is then unlikely to be a single object. */
@@ -31,8 +26,7 @@ const MAX_PROBLEMS = 1000;
 /** The most that CopyObject and UploadPartCopy accept. */
 const PART_SIZE = 5 * 1024 ** 3;
 
-export function registerRekey(program: Command): void {
-  const command = program
+const defineCommand = (program: Command) => addProfileOptions(addServerOptions(program
     .command('rekey')
     .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
     .description('re-encrypt objects under another key; if interrupted, run it again')
@@ -44,8 +38,12 @@ export function registerRekey(program: Command): void {
     )
     .option('--exact', 'only the object with this name, not all with this prefix')
     .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
-    .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.');
-  addProfileOptions(addServerOptions(command)).action(rekey);
+    .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.')));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerRekey(program: Command): void {
+  defineCommand(program).action(rekey);
 }
 
 function parseTime(text: string): number {

@@ -7,17 +7,13 @@ import { print, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { findSettingsFile, isSameFile } from './settings-file.ts';
 
-interface Options {
-  readonly data: string;
-  readonly config?: string;
-  readonly json?: boolean;
-}
+
 
 export function registerReload(program: Command): void {
   const command = program
     .command('reload')
     .description('reload the settings of a running server, and list those that need a restart');
-  addServerOptions(command).action(async ({ data, config, json }: Options) => {
+  addServerOptions(command).action(async ({ data, config, json }) => {
     const reloaded = await callOperator(data, 'ReloadSettings', {});
     if (json) printJson(reloaded);
     else print(textOf(reloaded));

@@ -1,11 +1,7 @@
+import { type OptionsOf } from './options.ts';
 import { type Command, Option } from 'commander';
 import { isoTime } from '../base/aws/operator-shapes.ts';
-import {
-  type ApprovedAction,
-  isReviewOverdue,
-  needsReview,
-  type Review,
-} from '../server/platform/service/custodians/actions.ts';
+import { type ApprovedAction, isReviewOverdue, needsReview } from '../server/platform/service/custodians/actions.ts';
 import type { SignedFile } from '../verify/approvals/documents.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';
@@ -16,17 +12,9 @@ import { callOperator } from './operator-client.ts';
 import { print, printJson, printNotice, printTable } from './output.ts';
 import { addServerOptions } from './program.ts';
 
-interface Options extends Partial<Pick<Review, 'verdict' | 'note'>> {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly all?: boolean;
-  readonly key?: string;
-  readonly finding?: string;
-  readonly yes?: boolean;
-}
 
-export function registerReview(program: Command): void {
-  const command = program
+
+const defineCommand = (program: Command) => addServerOptions(program
     .command('review')
     .description('list the approved actions that await review, show one, or sign a finding on it')
     .argument('[action]', 'its id')
@@ -40,8 +28,12 @@ export function registerReview(program: Command): void {
         'write it to this file, or - for stdout, to sign it elsewhere',
       ).conflicts('key'),
     )
-    .option('--yes', 'do not ask');
-  addServerOptions(command).action(async (id: string | undefined, options: Options) => {
+    .option('--yes', 'do not ask'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerReview(program: Command): void {
+  defineCommand(program).action(async (id, options) => {
     const { data, json, all, verdict, note, key, finding } = options;
     const actions = (await fetchCustodians(data))?.actions ?? [];
     const isReading = (verdict ?? note ?? key ?? finding) === undefined;

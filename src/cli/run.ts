@@ -7,10 +7,9 @@ import { readText } from './custodians/files.ts';
 import { HSM_HOST_GIVEN_UP } from './hsm/give-up.ts';
 import { callUnchecked } from './operator-client.ts';
 import { collectArchive } from './orders/archive.ts';
-import type { ServerOptions } from './orders/show.ts';
 import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
-import { addServerOptions } from './program.ts';
+import { addServerOptions, type ServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
@@ -62,7 +61,7 @@ export function registerRun(program: Command): void {
     .command('run')
     .description('carry out an approved request, or record a signed finding')
     .argument('<file>', 'the file, or - for standard input', parsePath);
-  addServerOptions(command).action(async (path: string, options: ServerOptions) =>
+  addServerOptions(command).action(async (path, options) =>
     runSigned(parseSignedFile(await readText(path)), path, options),
   );
 }

@@ -42,7 +42,7 @@ export function registerServe(program: Command, { flags, start, check }: ServePa
     );
   addSettingFlags(command, flags);
   hideRareFlags(command, flags);
-  command.action(async (_, self: Command) => {
+  command.action(async (_, self) => {
     const given = givenFlags(self);
     if (given.check !== undefined) return showCheck(await check(given), given);
     const served = await start(given);

@@ -17,7 +17,7 @@ export function registerSet(admin: Command): void {
     .description('change settings in the settings file, if the result is valid')
     .argument('<name=value...>', 'such as log-level=debug; paths are relative to the file')
     .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .action(async (pairs: readonly string[], { config }: { readonly config?: string }) => {
+    .action(async (pairs, { config }) => {
       const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
       const file = await DeclarationsFile.open(path);
       const changes = pairs.map(parseChange);

@@ -1,3 +1,4 @@
+import { type OptionsOf } from './options.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../base/clock.ts';
 import { lockholmVersion } from '../base/files/version.ts';
@@ -13,18 +14,17 @@ import { addServerOptions } from './program.ts';
 import { readableSize } from './progress.ts';
 import { sealAdvice } from './seal/show.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly check?: boolean;
-}
 
-export function registerStatus(program: Command): void {
-  const command = program
+
+const defineCommand = (program: Command) => addServerOptions(program
     .command('status')
     .description('show the status of a server, and what its operator has to do')
-    .option('--check', 'show only the problems, and exit with 1 if there are any');
-  addServerOptions(command).action(async (options: Options) => {
+    .option('--check', 'show only the problems, and exit with 1 if there are any'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerStatus(program: Command): void {
+  defineCommand(program).action(async (options) => {
     const status = await callOperator(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
       const isOutage =
         error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;

@@ -1,23 +1,23 @@
 /** Shared parts of the commands that perform a whole task through the public APIs (docs/internals/decisions/task-commands.md). */
+import { optionGroup } from './options.ts';
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Command } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { lockFile } from '../base/files/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
-import { addServerOptions } from './program.ts';
+import { addServerOptions, type ServerOptions } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
-export interface TaskOptions extends ProfileOptions {
-  readonly json?: boolean;
-}
 
-export const addTaskOptions = (command: Command): Command => addProfileOptions(addServerOptions(command));
+
+export const addTaskOptions = optionGroup((command) => addProfileOptions(addServerOptions(command)));
+
+export type TaskOptions = ProfileOptions & Pick<ServerOptions, 'json'>;
 
 /** Announces a step on standard error. */
 export const showStep = (step: string): void => printNotice(`${step}...`);

@@ -10,7 +10,7 @@ import { callOperator } from './operator-client.ts';
 import { print, printJson } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
-import { describeSeal, type SealOptions, slotText } from './seal/show.ts';
+import { describeSeal,  slotText } from './seal/show.ts';
 
 const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';
 
@@ -23,7 +23,7 @@ export function registerUnseal(program: Command): void {
       'a key from age-keygen (default: read the decrypted share from standard input)',
       parsePath,
     );
-  addServerOptions(command).action(async ({ data, json, identity }: SealOptions & { identity?: string }) => {
+  addServerOptions(command).action(async ({ data, json, identity }) => {
     const before = await describeSeal(data);
     await requireTrustedSocket(data);
     let state = before;

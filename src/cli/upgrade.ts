@@ -9,7 +9,7 @@ export function registerUpgrade(program: Command, settings: StoreSettings): void
   addStoreOptions(program.command('upgrade'))
     .option('--config <file>', 'the nodes’ settings file (LOCKHOLM_CONFIG)')
     .description('give the database of several nodes the schema of this release; older nodes then stop')
-    .action(async (_, self: Command) => {
+    .action(async (_, self) => {
       const { store, storePasswordFile } = settings(givenFlags(self));
       if (store === null)
         throw new Failure(

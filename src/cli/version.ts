@@ -12,7 +12,7 @@ export function registerVersion(admin: Command): void {
     .command('version')
     .description('show the version of Lockholm and of the Node that runs it')
     .option('--json', 'print JSON')
-    .action(({ json }: { readonly json?: boolean }) => {
+    .action(({ json }) => {
       if (json) printJson({ lockholm: lockholmVersion(), node: process.versions.node });
       else print(versionLine());
     });

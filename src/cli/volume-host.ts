@@ -19,7 +19,7 @@ export function registerVolumeHost(program: Command, { flags, start }: VolumeHos
     command,
     flags.filter(({ key }) => KEYS.includes(key)),
   );
-  command.action(async (_, self: Command) => {
+  command.action(async (_, self) => {
     const { version, address, data, keyFile, stopped } = await start(givenFlags(self));
     print(
       `Lockholm ${version} keeps volumes at ${address} (data: ${data}).\n\n` +

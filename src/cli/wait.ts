@@ -45,7 +45,7 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
     command.on(`option:${flag}`, () => {
       namesServer = true;
     });
-  addProfileOptions(addServerOptions(command)).action(async (options: Options) => {
+  addProfileOptions(addServerOptions(command)).action(async (options) => {
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
     const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
     const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);

@@ -19,7 +19,7 @@ const options = new Command('npm run cluster --')
   .option('--listen <address>', 'where clients connect (default: 127.0.0.1:4566; for a drill, any free port)')
   .option('--drill', 'kill a node under load, report what was lost, and exit')
   .parse()
-  .opts<{ data?: string; listen?: string; drill?: true }>();
+  .opts();
 
 const stopping = Promise.withResolvers<undefined>();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect'])

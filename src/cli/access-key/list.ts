@@ -3,18 +3,14 @@ import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly account?: string;
-}
+
 
 export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')
     .description('list access keys, without their secrets')
     .option('--account <account>', 'list only the keys of this account');
-  addServerOptions(command).action(async ({ data, json, account }: Options) => {
+  addServerOptions(command).action(async ({ data, json, account }) => {
     const listed = await callOperator(data, 'ListAccessKeys', { AccountId: account });
     if (json) {
       printJson(listed);

@@ -3,10 +3,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export function registerRename(accessKey: Command): void {
   const command = accessKey
@@ -14,7 +11,7 @@ export function registerRename(accessKey: Command): void {
     .description('set the name of an access key, which lists and `lockholm audit who` show')
     .argument('<access-key>', 'its id: AKIA...')
     .argument('<name>', 'the new name, such as the application that uses the key');
-  addServerOptions(command).action(async (AccessKeyId: string, Name: string, { data, json }: Options) => {
+  addServerOptions(command).action(async (AccessKeyId, Name, { data, json }) => {
     const updated = await callOperator(data, 'UpdateAccessKey', { AccessKeyId, Name });
     if (json) printJson(updated);
     else print(`${updated.AccessKeyId} of account ${updated.AccountId} is named ${updated.Name}.`);

@@ -1,13 +1,11 @@
+import { onlyIf } from '../options.ts';
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 export interface StatusChange {
   readonly name: 'activate' | 'deactivate';
   readonly status: 'Active' | 'Inactive';
@@ -19,8 +17,7 @@ export function registerStatusChange(accessKey: Command, { name, status, descrip
     .command(name)
     .description(description)
     .argument('<access-key>', 'its id: AKIA...');
-  if (status === 'Active') withRequestOptions(command);
-  addServerOptions(command).action(async (AccessKeyId: string, { data, json, ...options }: Options) => {
+  addServerOptions(onlyIf(status === 'Active', withRequestOptions)(command)).action(async (AccessKeyId, { data, json, ...options }) => {
     if (await writeRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: status }, options)) return;
     const updated = await callOperator(data, 'UpdateAccessKey', {
       AccessKeyId,

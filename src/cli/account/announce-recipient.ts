@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type RequestOptions, requireRequest, withRequestOptions } from '../custodians/request.ts';
+import { requireRequest, withRequestOptions } from '../custodians/request.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { addServerOptions } from '../program.ts';
 import { parseRecipient } from './key-options.ts';
@@ -11,7 +11,7 @@ export function registerAnnounceRecipient(account: Command): void {
     .argument('<account>', ACCOUNT_HELP)
     .argument('<recipient>', 'age1...', parseRecipient);
   addServerOptions(withRequestOptions(command)).action(
-    (AccountId: string, Recipient: string, options: RequestOptions & { readonly data: string }) =>
+    (AccountId, Recipient, options) =>
       requireRequest(options.data, 'AnnounceRootRecipient', { AccountId, Recipient }, options),
   );
 }

@@ -1,16 +1,14 @@
 import type { Command } from 'commander';
 import { assertDefined } from '../../base/ids.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
-import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
+import { checkKeyOptions, deliverKey, joinInput } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions } from './key-options.ts';
 
-interface Options extends KeyOptions, RequestOptions {
-  readonly name?: string;
-}
+
 
 export function registerCreateAccessKey(account: Command): void {
   const command = account
@@ -19,7 +17,7 @@ export function registerCreateAccessKey(account: Command): void {
     .argument('<account>', ACCOUNT_HELP)
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
-    async (accountId: string, { name, ...options }: Options) => {
+    async (accountId, { name, ...options }) => {
       const input = { AccountId: accountId, Name: name, ...(await joinInput(options)) };
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);

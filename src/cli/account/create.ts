@@ -1,18 +1,14 @@
 import type { Command } from 'commander';
 import { assertDefined } from '../../base/ids.ts';
 import { newAccountId } from '../../server/platform/auth/accounts.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { checkKeyOptions, deliverKey, joinInput } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions, parseRecipient } from './key-options.ts';
 
-interface Options extends KeyOptions, RequestOptions {
-  readonly name?: string;
-  readonly id?: string;
-  readonly recipient?: string;
-}
+
 
 export function registerCreate(account: Command): void {
   const command = account
@@ -28,7 +24,7 @@ export function registerCreate(account: Command): void {
       parseRecipient,
     );
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
-    async ({ name, id, recipient, ...options }: Options) => {
+    async ({ name, id, recipient, ...options }) => {
       const input = { Name: name, AccountId: id, Recipient: recipient, ...(await joinInput(options)) };
       if (
         await writeRequest(

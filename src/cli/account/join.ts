@@ -43,7 +43,7 @@ export function registerJoin(account: Command): void {
     .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
     .option('--ca <file>', 'the CA of the server’s certificate, if the file lacks it', parsePath)
     .option('--json', 'print JSON')
-    .action((path: string | undefined, options: Options) => {
+    .action((path, options) => {
       if ((path === undefined) !== (options.newKey === true))
         throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
       return path === undefined ? showRecipient() : join(path, options);

@@ -1,9 +1,10 @@
-import { type Command, Option } from 'commander';
+import { optionGroup } from '../options.ts';
+import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 
 /** Adds the options that say where a new access key goes. */
-export const addKeyOptions = (command: Command): Command =>
+export const addKeyOptions = optionGroup((command) =>
   command
     .addOption(
       new Option(
@@ -32,7 +33,7 @@ export const addKeyOptions = (command: Command): Command =>
       new Option('--profile-file <file>', 'add the key to this file of AWS credentials instead of showing it')
         .argParser(parsePath)
         .conflicts('request'),
-    );
+    ));
 
 /** Returns the origin of a URL that has nothing else. */
 export function parseEndpoint(given: string): string {

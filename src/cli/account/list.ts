@@ -3,14 +3,11 @@ import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export function registerList(account: Command): void {
   const command = account.command('list').description('list all accounts');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const listed = await callOperator(data, 'ListAccounts', {});
     if (json) printJson(listed);
     else

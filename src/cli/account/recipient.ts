@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { parseRecipient } from './key-options.ts';
@@ -13,7 +13,7 @@ export function registerRecipient(account: Command): void {
     .description('as a tenant: show or set the age recipient to which custodians encrypt your new root keys')
     .argument('[recipient]', 'age1...; setting one also cancels an announced replacement', parseRecipient);
   addServerOptions(addProfileOptions(command)).action(
-    async (Recipient: string | undefined, options: ProfileOptions & { readonly json?: boolean }) => {
+    async (Recipient, options) => {
       const client = await ApiClient.open(options);
       if (Recipient !== undefined) await client.call(model, 'PutRootRecipient', { Recipient });
       const found = await client.call(model, 'GetRootRecipient', {});

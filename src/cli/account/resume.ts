@@ -5,7 +5,7 @@ import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ResumeFacts } from '../../server/backup/operations/resume-account.ts';
 import { describeLaterCalls } from '../../server/backup/restore/later-calls.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
@@ -13,11 +13,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-}
+
 
 export function registerResume(account: Command): void {
   const command = account
@@ -26,7 +22,7 @@ export function registerResume(account: Command): void {
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
   addServerOptions(withRequestOptions(command)).action(
-    async (AccountId: string, { data, json, yes, ...options }: Options) => {
+    async (AccountId, { data, json, yes, ...options }) => {
       const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
       const show = json || options.request ? printNotice : print;
       show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);

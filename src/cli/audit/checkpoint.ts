@@ -9,7 +9,7 @@ export function registerCheckpoint(audit: Command): void {
   const command = audit
     .command('checkpoint')
     .description('sign a checkpoint of the log now, and show the key that witnesses and tenants need');
-  addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const checkpoint = await callOperator(data, 'CreateCheckpoint', {});
     if (json) return printJson(checkpoint);
     printFacts([

@@ -1,30 +1,30 @@
+import { type OptionsOf } from '../options.ts';
 import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { syncFile } from '../../base/files/durable-file.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { failCheck } from './trust.ts';
 
-interface Options extends ProfileOptions {
-  readonly state?: string;
-  readonly new?: true;
-  readonly json?: boolean;
-}
 
-export function registerExport(audit: Command): void {
-  const command = audit
+
+const defineCommand = (audit: Command) => addServerOptions(addProfileOptions(audit
     .command('export')
     .argument('<file>', 'the file to create')
     .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
     .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
-    .option('--new', 'leave out the entries that the last check covered');
-  addServerOptions(addProfileOptions(command)).action(async (file: string, options: Options) => {
+    .option('--new', 'leave out the entries that the last check covered')));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerExport(audit: Command): void {
+  defineCommand(audit).action(async (file, options) => {
     const bytes = await exportLog(file, options).catch(failCheck);
     if (options.json) return printJson({ file, bytes });
     print(

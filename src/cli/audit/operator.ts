@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { rulesInWords } from '../../server/operator/custodians/words.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { printJson, printLines } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
@@ -13,7 +13,7 @@ export function registerOperator(audit: Command): void {
       "as a tenant, show the custodians' rules, the approved actions on your account, and legal orders",
     );
   addServerOptions(addProfileOptions(command)).action(
-    async (options: ProfileOptions & { readonly json?: boolean }) => {
+    async (options) => {
       const client = await ApiClient.open(options);
       const Rules = JSON.parse((await client.call(model, 'GetCustodianRules', {})).Rules ?? 'null');
       const Actions = (await allPages((input) => client.call(model, 'ListOperatorActions', input))).flatMap(

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -29,12 +30,7 @@ import { progressLine } from '../progress.ts';
 import { readJournal } from './journal.ts';
 import { openStoredLog } from './stored-log.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly from?: string;
-  readonly yes?: boolean;
-}
+
 
 /** The entries of a segment. `end` is the first index of the next. */
 interface Span {
@@ -42,14 +38,17 @@ interface Span {
   readonly end: number;
 }
 
-export function registerRepair(audit: Command): void {
-  const command = audit
+const defineCommand = (audit: Command) => addServerOptions(audit
     .command('repair')
     .argument('[files...]', 'the damaged files; by default all segments are read')
     .description('keep what is intact in damaged files of the audit log; the server must be stopped')
     .option('--from <folder>', 'take damaged entries from this data folder, into which a backup was restored')
-    .option('--yes', 'replace the entries that cannot be recovered with placeholders');
-  addServerOptions(command).action(async (files: readonly string[], options: Options) => {
+    .option('--yes', 'replace the entries that cannot be recovered with placeholders'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerRepair(audit: Command): void {
+  defineCommand(audit).action(async (files, options) => {
     const { data, json } = options;
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);

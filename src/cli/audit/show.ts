@@ -21,7 +21,7 @@ export function registerShow(audit: Command): void {
     .command('show')
     .argument('<id>', 'event id, or request id')
     .description('show an event as a CloudTrail record, and its place in the audit log');
-  addServerOptions(addProfileOptions(command)).action((id: string, options: ShowOptions) =>
+  addServerOptions(addProfileOptions(command)).action((id, options) =>
     auditShow(id, options, print),
   );
 }

@@ -56,7 +56,7 @@ export function registerTail(audit: Command): void {
         'show all events after the position in this file, and update it',
       ).conflicts(['limit', 'since', 'until', 'day', 'key']),
     );
-  addServerOptions(addProfileOptions(command)).action(async (options: TailOptions) => {
+  addServerOptions(addProfileOptions(command)).action(async (options) => {
     const interrupt = new AbortController();
     process.once('SIGINT', () => interrupt.abort());
     if (options.cursor !== undefined) process.once('SIGTERM', () => interrupt.abort());

@@ -1,5 +1,5 @@
 /** The keys that a user trusts when verifying a log or a report. */
-import type { Command } from 'commander';
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { TlogError } from '../../base/tlog/merkle.ts';
 import type { VerifierKey } from '../../base/tlog/note.ts';
 import { Failure } from '../failure.ts';
@@ -8,17 +8,14 @@ import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 export const UNPINNED =
   'This key came with the evidence. Compare it with the server’s, or give it with --key.';
 
-export interface TrustOptions {
-  readonly key?: string;
-  readonly witness?: readonly string[];
-}
+
 
 export interface Trust {
   readonly key: VerifierKey | undefined;
   readonly witnesses: readonly VerifierKey[];
 }
 
-export const addTrustOptions = (command: Command): Command =>
+export const addTrustOptions = optionGroup((command) =>
   command
     .option(
       '--key <key>',
@@ -28,7 +25,9 @@ export const addTrustOptions = (command: Command): Command =>
       '--witness <key>',
       'require the cosignature of the witness with this verifier key; may be repeated',
       (value: string, before: readonly string[] = []) => [...before, value],
-    );
+    ));
+
+export type TrustOptions = OptionsOf<typeof addTrustOptions>;
 
 export const parseTrust = ({ key, witness = [] }: TrustOptions): Trust => ({
   key: key === undefined ? undefined : keyOption('log', key),

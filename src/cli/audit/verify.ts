@@ -23,7 +23,6 @@ import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
 import { checkWitnesses, EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
-import type { TenantVerifyOptions } from './tenant/verify.ts';
 import { addTrustOptions, parseTrust } from './trust.ts';
 
 export interface VerifyOptions {
@@ -58,7 +57,7 @@ export function registerVerify(audit: Command): void {
     .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
   addTrustOptions(command);
   addServerOptions(addProfileOptions(command)).action(
-    async (file: string | undefined, options: VerifyOptions & TenantVerifyOptions) => {
+    async (file, options) => {
       if (file !== undefined || isTenant(options)) {
         if (options.all) throw new Failure('--all is for the operator, with --data.', EXIT_USAGE);
         return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);

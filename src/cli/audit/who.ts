@@ -49,7 +49,7 @@ export function registerWho(audit: Command): void {
     .option('--until <time>', 'the end of the period, in the same form as --since')
     .option('--account <account>', 'only calls of this account');
   addServerOptions(addProfileOptions(command)).action(
-    async (key: string, { json, ...options }: WhoOptions) => {
+    async (key, { json, ...options }) => {
       const users = await usersOf({ ...options, key });
       if (json) printJson({ Users: users });
       else if (users.length === 0) print(`There was no call on ${key} in that time.`);

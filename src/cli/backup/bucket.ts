@@ -1,5 +1,6 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
-import type { Command } from 'commander';
+import { optionGroup, type OptionsOf } from '../options.ts';
+import { type Command, type CommandUnknownOpts } from 'commander';
 import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
@@ -37,28 +38,28 @@ function addFlags(command: Command, { flags }: BackupSettings, keys: readonly st
   return command;
 }
 
-export const addBucketOptions = (command: Command, settings: BackupSettings): Command =>
+export const addBucketOptions = optionGroup((command, settings: BackupSettings) =>
   addFlags(command, settings, BUCKET_FLAGS).option(
     '--config <file>',
     'the server’s settings file (LOCKHOLM_CONFIG)',
-  );
+  ));
 
-export const addSealOptions = (command: Command, settings: BackupSettings): Command =>
-  addShareOption(addFlags(command, settings, SEAL_FLAGS));
+export const addSealOptions = optionGroup((command, settings: BackupSettings) =>
+  addShareOption(addFlags(command, settings, SEAL_FLAGS)));
 
-export const addShareOption = (command: Command): Command =>
+export const addShareOption = optionGroup((command) =>
   command.option(
     '--share <file>',
     'for a seal with a quorum, once per custodian: a decrypted share, or a key from age-keygen',
     (file: string, files: readonly string[] = []) => [...files, file],
-  );
+  ));
 
 /** Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder. */
-export const settingFlags = (command: Command): Flags =>
+export const settingFlags = (command: CommandUnknownOpts): Flags =>
   Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
 
 /** Returns the flags of this command that `lockholm serve` needs too, each after a space. */
-export function repeatedFlags(command: Command): string {
+export function repeatedFlags(command: CommandUnknownOpts): string {
   const given = givenFlags(command);
   return command.options
     .filter(
@@ -70,28 +71,28 @@ export function repeatedFlags(command: Command): string {
     .join('');
 }
 
-export const openClient = (url: string, command: Command, settings: BackupSettings): BucketClient =>
+export const openClient = (url: string, command: CommandUnknownOpts, settings: BackupSettings): BucketClient =>
   new BucketClient(settings.bucket(settingFlags(command), url));
 
 /** Returns a function that reads the files of `--share`. */
 export const givenShares =
-  (command: Command): FindShares =>
+  (command: CommandUnknownOpts): FindShares =>
   async (state) => {
     const shares: string[] = [];
-    for (const file of command.opts<{ share?: readonly string[] }>().share ?? []) {
+    for (const file of (command.opts() as OptionsOf<typeof addShareOption>).share ?? []) {
       const text = await readText(file);
       shares.push(...(text.startsWith('lockholm-share-') ? [text] : await decryptShares(file, text, state)));
     }
     return shares;
   };
 
-export async function openCipher(command: Command, settings: BackupSettings): Promise<RepositoryCipher> {
+export async function openCipher(command: CommandUnknownOpts, settings: BackupSettings): Promise<RepositoryCipher> {
   return new RepositoryCipher(await settings.key(settingFlags(command), givenShares(command)));
 }
 
 /** Rejects if the seal does not open the point, and warns if that could not be checked. */
 export async function checkSeal(
-  command: Command,
+  command: CommandUnknownOpts,
   settings: BackupSettings,
   point: SealedPoint,
 ): Promise<void> {

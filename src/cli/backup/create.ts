@@ -9,11 +9,7 @@ import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly wait: boolean;
-}
+
 
 const POLL_MS = 250;
 const POLL_MOST_MS = 5_000;
@@ -35,7 +31,7 @@ export function registerCreate(backup: Command): void {
       '\nExit codes: 0 the backup holds everything it should; 1 there is no backup; 2 wrong arguments; 3 the backup was\n' +
         'made and can be restored, but something may be missing from it: standard error names it.',
     );
-  addServerOptions(command).action(async (folder: string, { data, json, wait: waits }: Options) => {
+  addServerOptions(command).action(async (folder, { data, json, wait: waits }) => {
     const begun = await callOperator(data, 'CreateBackup', { Path: resolve(folder) });
     if (!waits) return show(begun, json, `Backup ${begun.BackupId} is being written to ${begun.Path}.`);
     const done = await waitForBackup(data, begun.BackupId);

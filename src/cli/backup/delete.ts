@@ -1,16 +1,11 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-  readonly gone?: boolean;
-}
+
 
 export function registerDelete(backup: Command): void {
   const command = backup
@@ -20,7 +15,7 @@ export function registerDelete(backup: Command): void {
     .option('--yes', 'remove its files')
     .option('--gone', 'remove nothing: declare that no copy of it is left anywhere');
   addServerOptions(withRequestOptions(command)).action(
-    async (id: string, { data, json, yes, gone, ...options }: Options) => {
+    async (id, { data, json, yes, gone, ...options }) => {
       const input = { BackupId: id, ...(gone === true && { Gone: true }) };
       if (await writeRequest(data, 'DeleteBackup', input, options)) return;
       if (yes !== true && gone !== true)

@@ -32,7 +32,7 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
       'after',
       '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
     )
-    .action(async ({ scratch, json }: { readonly scratch?: string; readonly json?: boolean }) => {
+    .action(async ({ scratch, json }) => {
       const [line, stopping] = [progressLine(), new AbortController()];
       for (const signal of ['SIGINT', 'SIGTERM'])
         process.once(signal, () =>

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { printable } from '../../base/text/printable.ts';
@@ -7,27 +8,25 @@ import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly timeout: number;
-  readonly cancel?: boolean;
-  readonly json?: boolean;
-}
+
 
 const POLL_MS = 250;
 /** The server reports its own time limit, so the command waits a little longer. */
 const EXTRA_MS = 10_000;
 
-export function registerHandOver(backup: Command): void {
-  const command = backup
+const defineCommand = (backup: Command) => addServerOptions(backup
     .command('hand-over')
     .description(
       'before a move: make all nodes refuse calls, and end the repository with a point that lacks nothing',
     )
     .option('--timeout <seconds>', 'fail, and serve again, if the backup takes longer', parseSeconds, 3600)
     .option('--cancel', 'serve again, unless a successor was promoted')
-    .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.');
-  addServerOptions(command).action((options: Options) =>
+    .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerHandOver(backup: Command): void {
+  defineCommand(backup).action((options) =>
     options.cancel ? cancel(options) : handOver(options),
   );
 }

@@ -25,7 +25,7 @@ export function registerInit(backup: Command, settings: BackupSettings): void {
       parsePath,
     )
     .description('create a repository for continuous backup')
-    .action(async (given: string, _: unknown, self: Command) => {
+    .action(async (given, _, self) => {
       const id = newBackupId(Date.now());
       const client = isBucketUrl(given) ? openClient(given, self, settings) : undefined;
       const path = client?.url ?? resolve(given);

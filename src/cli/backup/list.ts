@@ -4,14 +4,11 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export function registerList(backup: Command): void {
   const command = backup.command('list').description('list the backups that the server made, oldest first');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const listed = await callOperator(data, 'ListBackups', {});
     if (json) return printJson(listed);
     if (listed.Backups.length === 0)

@@ -1,6 +1,7 @@
 /** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import {
   type BucketSettings,
@@ -12,20 +13,14 @@ import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 
-export interface ObjectOptions {
-  readonly objects?: string;
-  readonly objectsEndpoint?: string;
-  readonly objectsRegion?: string;
-  readonly objectsCa?: string;
-  readonly objectsCredentials?: string;
-}
+
 
 function requireBucketUrl(given: string): string {
   if (!isBucketUrl(given)) throw new InvalidArgumentError('Give s3://BUCKET/PREFIX.');
   return given;
 }
 
-export const addObjectOptions = (command: Command): Command =>
+export const addObjectOptions = optionGroup((command) =>
   command
     .option(
       '--objects <url>',
@@ -35,7 +30,9 @@ export const addObjectOptions = (command: Command): Command =>
     .option('--objects-endpoint <url>', 'the address of that bucket’s store')
     .option('--objects-region <name>', 'its Region (default: us-east-1)')
     .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
-    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath);
+    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath));
+
+export type ObjectOptions = OptionsOf<typeof addObjectOptions>;
 
 /** Returns the bucket to fill, if any. Throws a Failure if its options are incomplete or invalid. */
 export function objectBucketOf(options: ObjectOptions): BucketSettings | undefined {

@@ -3,16 +3,12 @@ import { printable } from '../../base/text/printable.ts';
 import { restoreCommand } from '../../keys/hsm/client/address.ts';
 import type { PendingRestore } from '../../server/backup/restore/pending-restore.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly upToDate?: boolean;
-}
+
 
 export function registerPromote(backup: Command): void {
   const command = backup
@@ -23,7 +19,7 @@ export function registerPromote(backup: Command): void {
       'declare that the old server stopped within a minute of the restored time, and resume all accounts',
     );
   addServerOptions(withRequestOptions(command)).action(
-    async ({ data, json, upToDate = false, ...options }: Options) => {
+    async ({ data, json, upToDate = false, ...options }) => {
       if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
       const promoted = await callOperator(data, 'PromoteServer', { UpToDate: upToDate });
       if (json) printJson(promoted);

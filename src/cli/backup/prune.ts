@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { repeat } from '../../base/scheduling/repeat.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -14,7 +14,7 @@ export function registerPrune(backup: Command): void {
     )
     .requiredOption('--now', 'do not wait for --backup-days to pass');
   addServerOptions(withRequestOptions(command)).action(
-    async ({ data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
+    async ({ data, json, ...options }) => {
       if (await writeRequest(data, 'PruneBackup', {}, options)) return;
       const line = progressLine();
       const began = Date.now();

@@ -63,7 +63,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     .option('--json', 'print JSON')
     .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
     .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
-    .action(async (folder: string, options: Options, self: Command) => {
+    .action(async (folder, options, self) => {
       const { data, at, volumeData, json } = options;
       const objectBucket = objectBucketOf(options);
       const { store, storePasswordFile } = settings.store(settingFlags(self));

@@ -28,11 +28,7 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
     .action(
-      async (
-        folder: string,
-        { json, seal }: { readonly json?: boolean; readonly seal?: string },
-        self: Command,
-      ) => {
+      async (folder, { json, seal }, self) => {
         const line = progressLine();
         const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
         const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;

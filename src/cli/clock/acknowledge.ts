@@ -1,15 +1,11 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-}
+
 
 /** The jobs that this resumes destroy keys, so a person has to confirm the time. */
 export function registerAcknowledge(clock: Command): void {
@@ -17,7 +13,7 @@ export function registerAcknowledge(clock: Command): void {
     .command('acknowledge')
     .description('confirm that the server’s clock is right, so that destructive jobs resume')
     .option('--yes', 'you compared the clock with another one, and it is right');
-  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
+  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }) => {
     const { Jobs } = await callOperator(data, 'GetStatus', {});
     if (Jobs.Clock === 'trusted' && Jobs.LockDelayHours === undefined) {
       if (json) printJson({ Clock: 'trusted' });

@@ -1,6 +1,6 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
-import type { Command } from 'commander';
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { unpadded } from '../../base/text/printable.ts';
 import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
 import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
@@ -10,20 +10,18 @@ import { callUnchecked } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { createFile } from './files.ts';
 
-export interface RequestOptions {
-  readonly request?: string;
-  readonly by?: string;
-  readonly reason?: string;
-}
 
-export const withRequestOptions = (command: Command): Command =>
+
+export const withRequestOptions = optionGroup((command) =>
   command
     .option(
       '--request <file>',
       'change nothing: write a request for the custodians to this file, or - for stdout',
     )
     .option('--by <name>', 'with --request: your name in the rules')
-    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it');
+    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it'));
+
+export type RequestOptions = OptionsOf<typeof withRequestOptions>;
 
 /** Writes the request for a call and returns true. Returns false if the options ask for none. */
 export async function writeRequest<Name extends OperatorName, const Given>(

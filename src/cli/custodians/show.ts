@@ -15,7 +15,7 @@ export function registerShow(custodians: Command): void {
   const command = custodians
     .command('show')
     .description('show the rules in force; --json prints them as a rules file');
-  addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const found = await fetchCustodians(data);
     if (json) return printJson(found?.rules ?? null);
     if (found === null) return print('This server has no custodians: each operator acts alone.');

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { type Command, Option } from 'commander';
 import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -6,18 +7,13 @@ import { stepLines } from '../../server/custody/sentences.ts';
 import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
 import { paragraph } from '../text-layout.ts';
-import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
+import { addCustodyOptions, callCustody } from './connection.ts';
 
-interface AskOptions extends CustodyOptions {
-  readonly whatIf?: readonly WhatIf[];
-  readonly steps?: true;
-  readonly why?: true;
-}
+
 
 const MAX_WIDTH = 80;
 
-export function registerAsk(custody: Command): void {
-  const command = custody
+const defineCommand = (custody: Command) => addCustodyOptions(custody
     .command('ask')
     .argument(
       '<who>',
@@ -36,8 +32,12 @@ export function registerAsk(custody: Command): void {
     .addHelpText(
       'after',
       '\nExit codes: 0 no, or only through others; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
-    );
-  addCustodyOptions(command).action(async (Who: string, Subject: string, options: AskOptions) => {
+    ));
+
+type AskOptions = OptionsOf<typeof defineCommand>;
+
+export function registerAsk(custody: Command): void {
+  defineCommand(custody).action(async (Who, Subject, options) => {
     const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     if (options.json) printJson(found);
     else {

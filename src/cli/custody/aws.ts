@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
 import { parsePath } from '../path-argument.ts';
-import type { AwsOptions } from './aws/run.ts';
 
 const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
 const LIVE = ['profile', 'role', 'region'];
@@ -45,5 +44,5 @@ export function registerAws(custody: Command): void {
         'failIf',
       ]),
     )
-    .action(async (options: AwsOptions) => (await import('./aws/run.ts')).runAws(options));
+    .action(async (options) => (await import('./aws/run.ts')).runAws(options));
 }

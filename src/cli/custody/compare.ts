@@ -16,7 +16,7 @@ export function registerCompare(custody: Command): void {
   const command = custody
     .command('compare')
     .description('which way to encrypt keeps whom out: a new key of each kind, judged on this server');
-  addServerOptions(addProfileOptions(command)).action(async (options: CustodyOptions) => {
+  addServerOptions(addProfileOptions(command)).action(async (options) => {
     const found = await callCustody(options, 'CompareEncryption', {});
     if (options.json) return printJson(found);
     const width = process.stdout.columns ?? PIPE_WIDTH;

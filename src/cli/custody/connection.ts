@@ -1,8 +1,8 @@
 /** Sends custody questions as the operator or, given a profile or an endpoint, as a tenant. */
 
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import type { SharedApi } from '../../server/custody/api.ts';
 import type { ExactInput } from '../../server/platform/service/operator/api.ts';
@@ -13,15 +13,14 @@ import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 
-export interface CustodyOptions extends ProfileOptions {
-  readonly json?: boolean;
-  readonly stopped?: true;
-}
 
-export const addCustodyOptions = (command: Command): Command =>
+
+export const addCustodyOptions = optionGroup((command) =>
   addServerOptions(
     addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
-  );
+  ));
+
+export type CustodyOptions = OptionsOf<typeof addCustodyOptions>;
 
 export async function callCustody<N extends keyof SharedApi, const Given extends object>(
   options: CustodyOptions,

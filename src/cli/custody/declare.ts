@@ -69,7 +69,7 @@ export function registerDeclare(custody: Command): void {
       'after',
       '\nWithout answers, the command asks. Other declarations are kept. As a tenant, add --profile.',
     );
-  addServerOptions(addProfileOptions(command)).action((options: Options) => declare(options, process.env));
+  addServerOptions(addProfileOptions(command)).action((options) => declare(options, process.env));
 }
 
 /** Declares as a tenant if the options or the environment select a profile, and otherwise as the operator. */

@@ -4,12 +4,9 @@ import { joinWords, partyWords } from '../../server/custody/report/party-names.t
 import { stepLines } from '../../server/custody/sentences.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';
-import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
+import { addCustodyOptions, callCustody } from './connection.ts';
 
-interface Options extends CustodyOptions {
-  readonly actor: string;
-  readonly question?: string;
-}
+
 
 const words = new Map(
   Object.entries<Question>({ material: 'M', use: 'U', plaintext: 'P', M: 'M', U: 'U', P: 'P' }),
@@ -25,7 +22,7 @@ export function registerExplain(custody: Command): void {
     .description('show the path behind one answer: each step, the facts that allow it, and what they rest on')
     .requiredOption('--actor <who>', 'any name that custody ask accepts')
     .option('--question <question>', 'M or material, U or use, P or plaintext (default: the easiest)');
-  addCustodyOptions(command).action(async (Subject: string, options: Options) => {
+  addCustodyOptions(command).action(async (Subject, options) => {
     const { json, actor, question } = options;
     if (question !== undefined && !words.has(question))
       throw new Failure(`A question is one of ${[...words.keys()].join(', ')}.`, EXIT_USAGE);

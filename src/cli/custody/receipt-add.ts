@@ -6,11 +6,7 @@ import { printFacts, printJson } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly account?: string;
-}
+
 
 export function registerReceipt(custody: Command): void {
   const receipt = custody
@@ -24,7 +20,7 @@ export function registerReceipt(custody: Command): void {
       '--account <account>',
       'the account that will import the key (default: the account of the cluster)',
     );
-  addServerOptions(command).action(async (file: string, { data, json, account }: Options) => {
+  addServerOptions(command).action(async (file, { data, json, account }) => {
     const Receipt = (await readInput(file)).toString('base64');
     const added = await callOperator(data, 'AddExportReceipt', { Receipt, AccountId: account });
     if (json) printJson(added);

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
@@ -21,18 +22,12 @@ import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
-interface Options extends CustodyOptions {
-  readonly html?: string;
-  readonly signed?: string;
-  readonly failIf: readonly string[];
-  readonly details?: true;
-}
+
 
 /** A condition of --fail-if holds. */
 const EXIT_BREACH = 3;
 
-export function registerReport(custody: Command): void {
-  const command = custody
+const defineCommand = (custody: Command) => addCustodyOptions(custody
     .command('report')
     .argument(
       '[subject]',
@@ -47,8 +42,12 @@ export function registerReport(custody: Command): void {
       "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
       (value: string, before: readonly string[]) => [...before, value],
       [],
-    );
-  addCustodyOptions(command).action(async (subject: string | undefined, options: Options) => {
+    ));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerReport(custody: Command): void {
+  defineCommand(custody).action(async (subject, options) => {
     const { json, html, failIf, details = false } = options;
     const conditions = failIf.map(parseFailIf);
     const report = await fetchReport(options, subject);

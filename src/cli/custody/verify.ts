@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { parseVerifierKey } from '../../base/tlog/note.ts';
@@ -6,25 +7,25 @@ import { withDistinctAliases } from '../../server/custody/report/overview.ts';
 import { packReport } from '../../server/custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../server/custody/report/signed.ts';
 import { checkWitnesses } from '../audit/saved-checkpoint.ts';
-import { addTrustOptions, failCheck, parseTrust, type TrustOptions, UNPINNED } from '../audit/trust.ts';
+import { addTrustOptions, failCheck, parseTrust, UNPINNED } from '../audit/trust.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { reportText } from './text.ts';
 
-interface Options extends TrustOptions {
-  readonly show?: true;
-  readonly json?: true;
-}
+
 
 const PIPE_WIDTH = 120;
 
-export function registerVerify(custody: Command): void {
-  const command = custody
+const defineCommand = (custody: Command) => addTrustOptions(custody
     .command('verify')
     .argument('<file>', 'a file from lockholm custody report --signed')
     .description('check the signature and the checkpoint of a saved report, without a server')
     .option('--show', 'print the report too')
-    .option('--json', 'print only the verified report, as JSON');
-  addTrustOptions(command).action((file: string, options: Options) => verify(file, options).catch(failCheck));
+    .option('--json', 'print only the verified report, as JSON'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerVerify(custody: Command): void {
+  defineCommand(custody).action((file, options) => verify(file, options).catch(failCheck));
 }
 
 async function verify(file: string, options: Options): Promise<void> {

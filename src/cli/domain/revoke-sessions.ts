@@ -4,18 +4,14 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-}
+
 
 export function registerRevokeSessions(domain: Command): void {
   const command = domain
     .command('revoke-sessions')
     .description('end the temporary credentials (STS sessions) of all accounts')
     .option('--yes', 'confirm that all clients must get new temporary credentials');
-  addServerOptions(command).action(async ({ data, json, yes }: Options) => {
+  addServerOptions(command).action(async ({ data, json, yes }) => {
     if (!yes)
       throw new Failure(
         'This ends the temporary credentials of all accounts, and the URLs that were presigned with them.\n' +

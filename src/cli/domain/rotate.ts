@@ -8,11 +8,7 @@ import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 import { rotationLine } from './show.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly wait?: boolean;
-}
+
 
 const POLL_MS = 500;
 
@@ -21,7 +17,7 @@ export function registerRotate(domain: Command): void {
     .command('rotate')
     .description('rotate the domain key, and re-encrypt all stored keys in the background')
     .option('--wait', 'wait until the old key is gone; if a rotation is already running, wait for that one');
-  addServerOptions(command).action(async ({ data, json, wait: waits }: Options) => {
+  addServerOptions(command).action(async ({ data, json, wait: waits }) => {
     if (!waits) {
       const { FromKey } = await begin(data);
       if (json) printJson({ FromKey });

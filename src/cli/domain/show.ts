@@ -4,16 +4,13 @@ import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export function registerShow(domain: Command): void {
   const command = domain
     .command('show')
     .description('show the epoch of the domain state, its keys, and a rotation under way');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const found = await callOperator(data, 'DescribeDomain', {});
     if (json) printJson(found);
     else show(found);

@@ -1,5 +1,5 @@
 /** The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`. */
-import type { Command } from 'commander';
+import { type Command, type OptionValues } from 'commander';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
 
@@ -9,19 +9,16 @@ export interface Answer {
   readonly text: string | (() => void);
 }
 
-interface Options {
-  readonly json?: boolean;
-}
+
 
 /** Sets a command's action: it calls `work` with the options and arguments, and prints the result as text or JSON. */
-export function setAnswerAction<O extends Options>(
-  command: Command,
-  work: (options: O, ...args: string[]) => Promise<Answer>,
+export function setAnswerAction<Args extends unknown[], Options extends OptionValues, Inherited extends OptionValues>(
+  command: Command<Args, Options, Inherited>,
+  work: NoInfer<(options: Options, ...args: Args) => Promise<Answer>>,
 ): void {
-  command.action(async (...given: unknown[]) => {
-    // Commander gives arguments, options and the command.
-    const options = given.at(-2) as O;
-    const run = () => work(options, ...(given.slice(0, -2) as string[]));
+  command.action(async () => {
+    const options = command.opts();
+    const run = () => work(options, ...command.processedArgs);
     if (options.json) await inJson(run);
     else show((await run()).text);
   });

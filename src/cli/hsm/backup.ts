@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { type Command, Option } from 'commander';
 import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
 import { HSM_CLUSTER_ID } from '../../server/settings/hsm-variables.ts';
@@ -6,24 +7,23 @@ import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly clusterId?: string;
-}
+
+
+const defineCommand = (hsm: Command) => addServerOptions(hsm
+    .command('backup')
+    .description('have unlocked clusters back up their keys now, into the data folder of the running server')
+    .addOption(
+      new Option('--cluster-id <id>', 'back up only this cluster (default: all)').env(HSM_CLUSTER_ID),
+    ));
+
+type Options = OptionsOf<typeof defineCommand>;
 
 /**
  * This command calls the server instead of an HSM. The server stores the backups, but cannot decrypt those of attended
  * clusters.
  */
 export function registerBackup(hsm: Command): void {
-  const command = hsm
-    .command('backup')
-    .description('have unlocked clusters back up their keys now, into the data folder of the running server')
-    .addOption(
-      new Option('--cluster-id <id>', 'back up only this cluster (default: all)').env(HSM_CLUSTER_ID),
-    );
-  setAnswerAction(addServerOptions(command), backUp);
+  setAnswerAction(defineCommand(hsm), backUp);
 }
 
 async function backUp({ data, clusterId }: Options): Promise<Answer> {

@@ -1,6 +1,6 @@
 /** Input that cloudhsm-cli takes either in base64 or from a file. */
+import { optionGroup, setElsewhere } from '../options.ts';
 import type { EventEmitter } from 'node:events';
-import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 import { readInput } from './files.ts';
@@ -9,15 +9,15 @@ import { readInput } from './files.ts';
  * Adds `--data-path` and `--data`, whose value is `inlineData`. It MUST follow `addLoginOptions`, whose `--data` it
  * replaces: in these commands, only LOCKHOLM_DATA or the settings file names the data folder.
  */
-export function addDataOptions(command: Command, what: string): Command {
+export const addDataOptions = optionGroup((command, what: string) => {
   const folder = command.options.find(({ long }) => long === '--data');
   if (folder === undefined) throw new TypeError('the command has no --data');
   Object.assign(folder, { flags: '--data <base64>', description: `${what}, in base64` });
   const events = command as unknown as EventEmitter;
   events.removeAllListeners('option:data');
   events.on('option:data', (given: string) => command.setOptionValue('inlineData', given));
-  return command.option('--data-path <file>', `${what}, in a file; - is standard input`, parsePath);
-}
+  return setElsewhere<{ inlineData?: string }>()(command).option('--data-path <file>', `${what}, in a file; - is standard input`, parsePath);
+});
 
 /** Returns the bytes of `OPTION` or of `OPTION-path`. Rejects with a Failure unless exactly one was given. */
 export async function readData(

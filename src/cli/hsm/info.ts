@@ -18,7 +18,7 @@ export function registerInfo(hsm: Command): void {
     .description(
       'show each HSM: its state, its mode, its identity, and whether it proved that it belongs to the cluster',
     );
-  setAnswerAction(addHsmOptions(command), (selection: Selection) => info(selection));
+  setAnswerAction(addHsmOptions(command), (selection) => info(selection));
 }
 
 interface Found {

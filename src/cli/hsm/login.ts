@@ -1,5 +1,6 @@
 /** Every command logs in on its own. Sessions end with the command, and are never stored. */
-import { type Command, Option } from 'commander';
+import { optionGroup } from '../options.ts';
+import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
@@ -26,14 +27,14 @@ export interface HsmSession extends ConnectedHsm {
 }
 
 /** Adds the options that select HSMs and supply credentials. */
-export const addLoginOptions = (command: Command): Command =>
+export const addLoginOptions = optionGroup((command) =>
   addHsmOptions(command)
     .addOption(new Option('--user <name>', 'the user to log in as').env(HSM_USER))
     .option(
       '--password-file <file>',
       `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
     )
-    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause');
+    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause'));
 
 /** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */
 export const withSession = <T>(

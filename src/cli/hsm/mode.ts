@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from './answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from './login.ts';
+import { addLoginOptions, withUserSession } from './login.ts';
 
 export const modeDescription: Readonly<Record<Mode, string>> = {
   attended: 'A stopped HSM stays encrypted until it receives the unlock code.',
@@ -13,7 +13,7 @@ export function registerMode(hsm: Command): void {
     .command('mode')
     .argument('<mode>', modes.join(' or '), parseMode)
     .description('set how stopped HSMs are unlocked: by the tenant’s unlock code, or by the server');
-  setAnswerAction(addLoginOptions(command), async (options: LoginOptions, mode) => {
+  setAnswerAction(addLoginOptions(command), async (options, mode) => {
     await withUserSession(options, ({ connection }) =>
       connection.call('setMode', { mode: modes.indexOf(mode as Mode) }),
     );

@@ -1,21 +1,20 @@
 /** Reads the new password of a user. */
-import type { Command } from 'commander';
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { passwordOption, readSecret } from './secrets.ts';
 
-export interface NewPasswordOptions {
-  readonly newPasswordFile?: string;
-  readonly password?: string;
-}
+
 
 /** Adds `--new-password-file`. */
-export const addNewPasswordOptions = (command: Command): Command =>
+export const addNewPasswordOptions = optionGroup((command) =>
   command
     .addOption(passwordOption('newPasswordFile'))
     .option(
       '--new-password-file <file>',
       `the new password, or - for a further line of standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
-    );
+    ));
+
+export type NewPasswordOptions = OptionsOf<typeof addNewPasswordOptions>;
 
 /** Reads the new password from a file or the environment, or else prompts for it twice. */
 export const newPassword = (

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -14,12 +15,7 @@ import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from './connect.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
-interface Options extends Selection {
-  readonly socket?: string;
-  readonly socketOwner?: string;
-  readonly socketGroup?: string;
-  readonly stdio?: true;
-}
+
 
 /** An HSM has 900 logins. */
 const MAX_APPLICATIONS = 900;
@@ -30,8 +26,7 @@ const ACTIVATED_FD = 3;
 const MODULE = 'p11-kit-client.so';
 const MODULE_FOLDERS = ['/usr/{local/,}lib{/*-linux-*,64,}/pkcs11', '/opt/homebrew/lib/pkcs11'];
 
-export function registerPkcs11(hsm: Command): void {
-  const command = hsm
+const defineCommand = (hsm: Command) => addHsmOptions(hsm
     .command('pkcs11')
     .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
     .option('--socket <path>', 'where to create the socket (default: in a private folder)')
@@ -42,8 +37,12 @@ export function registerPkcs11(hsm: Command): void {
         'socket',
         'json',
       ]),
-    );
-  addHsmOptions(command).action(async (options: Options) => {
+    ));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerPkcs11(hsm: Command): void {
+  defineCommand(hsm).action(async (options) => {
     if ((options.socketOwner ?? options.socketGroup) !== undefined && options.socket === undefined)
       throw new Failure(
         '--socket-owner and --socket-group need --socket, because the default folder is private.',

@@ -1,5 +1,5 @@
 /** Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster. */
-import type { Command } from 'commander';
+import { type CommandUnknownOpts } from 'commander';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
@@ -24,9 +24,9 @@ type Given = Partial<LoginOptions> & {
 type Clusters = HsmClusters['Clusters'];
 
 /** A trust anchor that the user supplies turns the profile off, so saved secrets go only to HSMs of the saved CA. */
-export async function applyClusterProfile(command: Command): Promise<void> {
+export async function applyClusterProfile(command: CommandUnknownOpts): Promise<void> {
   if (!command.options.some(({ long }) => long === '--hsm')) return;
-  const given = command.opts<Given>();
+  const given = command.opts() as Given;
   // The saved CA does not authenticate such an HSM, so the user must supply the code.
   if (command.name() === 'unlock' && given.identity !== undefined) return;
   const defaults = {
@@ -39,12 +39,12 @@ export async function applyClusterProfile(command: Command): Promise<void> {
 }
 
 /** Keys belong to crypto users. Erasing never uses saved credentials, so that it cannot hit a cluster by default. */
-function isForAdmin(command: Command | null): boolean {
+function isForAdmin(command: CommandUnknownOpts | null): boolean {
   if (command === null) return true;
   return !['key', 'crypto', 'zeroize'].includes(command.name()) && isForAdmin(command.parent);
 }
 
-async function savedOptions(command: Command, given: Given) {
+async function savedOptions(command: CommandUnknownOpts, given: Given) {
   const local = await localClusters(given.data);
   const { clusterId, hsms, host, passwordFile, unlockCodeFile } = selectProfile(
     await listClusterProfiles(),

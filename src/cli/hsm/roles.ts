@@ -17,7 +17,7 @@ export const roleText = (index: number): string => shown[userRoles[index] ?? 'ap
 export const assignableRoles = userRoles.filter((role) => role !== 'appliance');
 
 /** Returns the `--role` by which cloudhsm-cli qualifies the name of an existing user. */
-export const roleOption = (): Option =>
+export const roleOption = () =>
   new Option('--role <role>', 'do nothing unless the user has this role').choices([...assignableRoles]);
 
 /** Rejects with a Failure if a role is given and the user has another. */

@@ -26,7 +26,7 @@ export interface Secret {
 export const STDIN = '-';
 
 /** Returns cloudhsm-cli's `--password`. `instead` is the name of the option for a file. */
-export const passwordOption = (instead: string): Option =>
+export const passwordOption = (instead: string) =>
   new Option('--password <password>', 'as in cloudhsm-cli; other users of this machine can see it').conflicts(
     instead,
   );

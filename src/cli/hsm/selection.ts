@@ -1,6 +1,7 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
+import { optionGroup } from '../options.ts';
 import { readFile } from 'node:fs/promises';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import {
@@ -41,7 +42,7 @@ export interface Target {
 }
 
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
-export const addHsmOptions = (command: Command): Command =>
+export const addHsmOptions = optionGroup((command) =>
   addServerOptions(command)
     .addOption(
       new Option('--hsm <host:port>', `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`)
@@ -67,10 +68,10 @@ export const addHsmOptions = (command: Command): Command =>
       new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
         'trustAnchor',
       ),
-    );
+    ));
 
 /** Returns the option `--trust-anchor`. */
-export const trustAnchorOption = (): Option =>
+export const trustAnchorOption = () =>
   new Option('--trust-anchor <file>', 'customerCA.crt, of the CA that signed the cluster’s certificate')
     .env(HSM_TRUST_ANCHOR)
     .argParser(parsePath);

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type TamperAnswer, tamperAnswers } from '../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from './answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from './login.ts';
+import { addLoginOptions, withUserSession } from './login.ts';
 
 export function registerTamperAnswer(hsm: Command): void {
   const command = hsm
@@ -11,7 +11,7 @@ export function registerTamperAnswer(hsm: Command): void {
       'set what an HSM does after it finds its store altered and clears its memory: auto erases the store where a live ' +
         'HSM or a backup holds the keys, and halts otherwise',
     );
-  setAnswerAction(addLoginOptions(command), async (options: LoginOptions, answer) => {
+  setAnswerAction(addLoginOptions(command), async (options, answer) => {
     const index = tamperAnswers.indexOf(answer as TamperAnswer);
     await withUserSession(options, ({ connection }) => connection.call('setTamperAnswer', { answer: index }));
     return {

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import { unlock } from '../../keys/hsm/client/unlock.ts';
@@ -11,14 +12,11 @@ import { fingerprint } from './fingerprint.ts';
 import { lastSeenGeneration } from './generations.ts';
 import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
-import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
+import { addHsmOptions, targetsOf } from './selection.ts';
 
-interface Options extends Selection {
-  readonly unlockCodeFile?: string;
-}
 
-export function registerUnlock(hsm: Command): void {
-  const command = hsm
+
+const defineCommand = (hsm: Command) => addHsmOptions(hsm
     .command('unlock')
     .description(
       'open stopped HSMs of an attended cluster with the unlock code; each HSM is unlocked separately',
@@ -31,10 +29,14 @@ export function registerUnlock(hsm: Command): void {
       '--identity [fingerprint]',
       'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
       fingerprint,
-    );
+    ));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerUnlock(hsm: Command): void {
   setAnswerAction(
-    addHsmOptions(command),
-    async ({ identity, ...options }: Omit<Options, 'identity'> & { identity?: string | true }) =>
+    defineCommand(hsm),
+    async ({ identity, ...options }) =>
       unlockAll(
         identity === undefined
           ? options

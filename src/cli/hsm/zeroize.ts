@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { setAnswerAction } from './answer.ts';
@@ -5,19 +6,20 @@ import { addStateAdvice, connectToHsm } from './connect.ts';
 import { addLoginOptions, type Credentials, credentials, type LoginOptions, login } from './login.ts';
 import { type Target, targetsOf } from './selection.ts';
 
-interface Options extends LoginOptions {
-  readonly yes?: boolean;
-}
 
-export function registerZeroize(hsm: Command): void {
-  const command = hsm
+
+const defineCommand = (hsm: Command) => addLoginOptions(hsm
     .command('zeroize')
     .argument('<hsm-id>', 'the HSM: hsm-...')
     .description(
       'erase one HSM: its keys and users are gone for good unless another HSM or a backup has them',
     )
-    .option('--yes', 'erase it');
-  setAnswerAction(addLoginOptions(command), async (options: Options, hsmId = '') => {
+    .option('--yes', 'erase it'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerZeroize(hsm: Command): void {
+  setAnswerAction(defineCommand(hsm), async (options, hsmId = '') => {
     const target = await targetNamed(options, hsmId);
     if (!options.yes) throw unconfirmed(`This erases the HSM ${hsmId}`);
     const { clusterId } = await zeroizeOne(target, options, await credentials(options));

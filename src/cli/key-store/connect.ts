@@ -4,7 +4,7 @@ import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { ADMIN } from '../hsm/cluster-profile.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
-import { type AdminOptions, type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
+import { type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
 import { type DescribedKeyStore, disconnectStore, requireStore, settledStore, storeResult } from './store.ts';
 
@@ -15,7 +15,7 @@ export function registerConnect(keyStore: Command): void {
     .description('let KMS use the keys of a store again')
     .option('--user <name>', 'an administrator of the HSMs', ADMIN)
     .option('--password-file <file>', PASSWORD_HELP);
-  addTaskOptions(command).action(async (name: string, options: AdminOptions) => {
+  addTaskOptions(command).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);
     if (external !== undefined)

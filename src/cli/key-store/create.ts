@@ -38,7 +38,7 @@ export function registerCreate(keyStore: Command): void {
     )
     .option('--pin-file <file>', PIN_HELP)
     .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`);
-  addTaskOptions(command).action(async (name: string, options: ClusterOptions) => {
+  addTaskOptions(command).action(async (name, options) => {
     if (options.pinFile !== undefined && options.device === undefined)
       throw new Failure('--pin-file needs --device.', EXIT_USAGE);
     const api = await ApiClient.open(options);

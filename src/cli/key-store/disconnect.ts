@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
-import { abandonTask, addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { abandonTask, addTaskOptions, finishTask } from '../task.ts';
 import { disconnectExternal, findExternalStore, printStore } from './external.ts';
 import { disconnectStore, requireStore, storeResult } from './store.ts';
 
@@ -16,7 +16,7 @@ export function registerDisconnect(keyStore: Command): void {
     .description(
       'stop KMS from using the keys of a store; their data is unreadable until it is connected again',
     );
-  addTaskOptions(command).action(async (name: string, options: TaskOptions) => {
+  addTaskOptions(command).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);
     if (external !== undefined)

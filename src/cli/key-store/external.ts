@@ -13,10 +13,7 @@ import { addTaskOptions, ignoreError, type TaskOptions } from '../task.ts';
 
 type ExternalStore = kms.CustomKeyStoresListEntry & { readonly CustomKeyStoreId: string };
 
-interface Options extends TaskOptions {
-  readonly proxy: string;
-  readonly proxyFile: string;
-}
+
 
 export function registerCreateExternal(keyStore: Command): void {
   const command = keyStore
@@ -33,7 +30,7 @@ export function registerCreateExternal(keyStore: Command): void {
       'its path and credential, in the JSON format of AWS’s console',
       parsePath,
     );
-  addTaskOptions(command).action(async (name: string, options: Options) => {
+  addTaskOptions(command).action(async (name, options) => {
     const request = {
       CustomKeyStoreName: name,
       CustomKeyStoreType: 'EXTERNAL_KEY_STORE',

@@ -7,12 +7,12 @@ import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { expiryText, expiryWarning } from '../hsm/certificate/expiry.ts';
 import { print, printJson, printNotice, printTable } from '../output.ts';
-import { addTaskOptions, allPages, ignoreError, type TaskOptions } from '../task.ts';
+import { addTaskOptions, allPages, ignoreError } from '../task.ts';
 import { listStores } from './store.ts';
 
 export function registerList(keyStore: Command): void {
   const command = keyStore.command('list').description('list the key stores of your account and Region');
-  addTaskOptions(command).action(async (options: TaskOptions) => {
+  addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const stores = await listStores(api);
     if (options.json) return printJson({ CustomKeyStores: stores });

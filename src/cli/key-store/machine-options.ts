@@ -1,6 +1,7 @@
 /** The options that say on which machines a store's secrets and HSMs are. */
-import { type Command, Option } from 'commander';
-import { type SecretsLocation, secretsLocations } from '../../base/aws/secrets-tag.ts';
+import { optionGroup, type OptionsOf } from '../options.ts';
+import { Option } from 'commander';
+import { secretsLocations } from '../../base/aws/secrets-tag.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import type { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
@@ -8,13 +9,10 @@ import { Failure } from '../failure.ts';
 import { ignoreError } from '../task.ts';
 import { isLocal } from './secrets-location.ts';
 
-export interface MachineOptions {
-  readonly secretsOn?: SecretsLocation;
-  readonly hsmsOn?: string | undefined;
-}
+
 
 /** The command MUST have just been given `--secrets`, to which the first description refers. */
-export const addMachineOptions = (command: Command): Command =>
+export const addMachineOptions = optionGroup((command) =>
   command
     .addOption(
       new Option(
@@ -22,7 +20,9 @@ export const addMachineOptions = (command: Command): Command =>
         'where that folder is, for the custody report (default: detected)',
       ).choices(secretsLocations),
     )
-    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one');
+    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one'));
+
+export type MachineOptions = OptionsOf<typeof addMachineOptions>;
 
 /** The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of reach. */
 export async function requireReachableHsms(

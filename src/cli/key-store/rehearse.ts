@@ -5,7 +5,7 @@ import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { print, printJson } from '../output.ts';
 import { addTaskOptions } from '../task.ts';
 import { keysText, openNewestBackup } from './newest-backup.ts';
-import { addBackupOptions, type BackupSourceOptions, clusterNamed } from './restore.ts';
+import { addBackupOptions, clusterNamed } from './restore.ts';
 import { readClusterSecrets } from './secrets.ts';
 
 const HEADER_ONLY =
@@ -18,7 +18,7 @@ export function registerRehearse(keyStore: Command): void {
     .description(
       'prove that your secrets open the newest backup, and that it has every key; no HSM is touched',
     );
-  addTaskOptions(addBackupOptions(command)).action(async (name: string, options: BackupSourceOptions) => {
+  addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const clusterId = await clusterNamed(api, name);
     const secrets = await readClusterSecrets(options.secrets ?? defaultSecretsFolder(), clusterId);

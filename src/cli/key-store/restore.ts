@@ -2,6 +2,7 @@
  * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the secrets and
  * changes nothing. Each later step reads the current state first, so an interrupted run continues.
  */
+import { optionGroup } from '../options.ts';
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
@@ -66,10 +67,10 @@ interface Progress {
   readonly reconnects: boolean;
 }
 
-export const addBackupOptions = (command: Command): Command =>
+export const addBackupOptions = optionGroup((command) =>
   command
     .option('--secrets <folder>', SECRETS_HELP, parsePath)
-    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath);
+    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath));
 
 export function registerRestore(keyStore: Command): void {
   const command = keyStore
@@ -78,7 +79,7 @@ export function registerRestore(keyStore: Command): void {
     .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
     .option('--secrets <folder>', SECRETS_HELP, parsePath);
   addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys');
-  addTaskOptions(command).action(async (name: string, options: RestoreOptions) => {
+  addTaskOptions(command).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const clusterId = await clusterNamed(api, name);
     const plan = await planRestore(api, clusterId, [], options);

@@ -1,16 +1,14 @@
 /** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { isDeepStrictEqual } from 'node:util';
-import { type Command, InvalidArgumentError } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { administratorActions, userActions } from '../../base/aws/key-roles.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
 import { showStep } from '../task.ts';
 import { aliasTaken, type Key } from './named-key.ts';
 
-export interface AccessOptions {
-  readonly admin?: readonly string[];
-  readonly user?: readonly string[];
-}
+
 
 const roles = [
   { option: 'admin', Sid: 'KeyAdministrators', actions: administratorActions },
@@ -19,10 +17,12 @@ const roles = [
 
 const WHO = 'a user’s name, role/NAME or an ARN; may be repeated';
 
-export const addAccessOptions = (command: Command): Command =>
+export const addAccessOptions = optionGroup((command) =>
   command
     .option('--admin <who>', `may manage the key, its policy and its grants: ${WHO}`, addPrincipal)
-    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal);
+    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal));
+
+export type AccessOptions = OptionsOf<typeof addAccessOptions>;
 
 function addPrincipal(who: string, before: readonly string[] = []): readonly string[] {
   if (/^[\w+=,.@:/-]+$/.test(who)) return [...before, who];

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -6,19 +7,14 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
 import { printNotice } from '../output.ts';
-import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
-import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
+import { addTaskOptions, finishTask } from '../task.ts';
+import { addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
 
-interface Options extends TaskOptions, AccessOptions {
-  readonly keyStore?: string;
-  readonly externalKey?: string;
-  readonly rotateDays?: number;
-}
 
-export function registerCreate(key: Command): void {
-  const command = key
+
+const defineCommand = (key: Command) => addTaskOptions(addAccessOptions(key
     .command('create')
     .argument('<alias>', 'the name of the key', parseAlias)
     .description('create an AES-256 key with an alias; if interrupted, run it again')
@@ -28,8 +24,12 @@ export function registerCreate(key: Command): void {
       new Option('--rotate-days <days>', 'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated')
         .argParser(parseDays)
         .conflicts('keyStore'),
-    );
-  addTaskOptions(addAccessOptions(command)).action(async (alias: string, options: Options) => {
+    )));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerCreate(key: Command): void {
+  defineCommand(key).action(async (alias, options) => {
     const api = await ApiClient.open(options);
     const result = await createNamedKey(api, await planKey(api, alias, options));
     await warnIfNotBackedUp(api, options);

@@ -23,7 +23,7 @@ export function registerLifeCycle(group: Command): void {
   const add = (name: string, description: string, change: Change): Command =>
     addTaskOptions(group.command(name).description(description))
       .argument('<key>', KEY_HELP, parseKeyArgument)
-      .action(async (given: string, options: Options) => {
+      .action(async (given, options) => {
         const api = await ApiClient.open(options);
         const key = await describe(api, given);
         // The key may be another account's, where its bare id would not reach it.

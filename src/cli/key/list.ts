@@ -4,7 +4,7 @@ import { ApiClient } from '../api-client.ts';
 import { listStores } from '../key-store/store.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { progressLine } from '../progress.ts';
-import { addTaskOptions, allPages, ignoreError, type TaskOptions } from '../task.ts';
+import { addTaskOptions, allPages, ignoreError } from '../task.ts';
 import type { Key } from './named-key.ts';
 
 type ListedKey = Key & { readonly Aliases: readonly string[] };
@@ -15,7 +15,7 @@ export function registerList(key: Command): void {
   const command = key
     .command('list')
     .description('list the keys of your account and Region, and where their material is');
-  addTaskOptions(command).action(async (options: TaskOptions) => {
+  addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const keys = await listKeys(api);
     if (options.json) return printJson({ Keys: keys });

@@ -15,7 +15,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
-import { describeOrder, type ServerOptions, stateWords, tallyWords } from './show.ts';
+import { describeOrder,  stateWords, tallyWords } from './show.ts';
 
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;
@@ -100,7 +100,7 @@ export function registerExport(orders: Command): void {
     .command('export')
     .description('write an archive that is still on the server to standard output')
     .argument('<order>', 'its id', parseOrderArgument);
-  addServerOptions(command).action(async (id: string, { data, json }: ServerOptions) => {
+  addServerOptions(command).action(async (id, { data, json }) => {
     if (process.stdout.isTTY || json)
       throw new Failure(`The archive is binary. Use: lockholm orders export ${id} > FILE`, EXIT_USAGE);
     for await (const chunk of readArchive(data, id))
@@ -113,7 +113,7 @@ export function registerDiscard(orders: Command): void {
     .command('discard')
     .description('delete the server’s copy of an archive that was handed over')
     .argument('<order>', 'its id', parseOrderArgument);
-  addServerOptions(command).action(async (OrderId: string, { data, json }: ServerOptions) => {
+  addServerOptions(command).action(async (OrderId, { data, json }) => {
     await callOperator(data, 'DiscardOrderArchive', { OrderId });
     if (json) printJson({ OrderId });
     else print(`The archive of order ${OrderId} is deleted. Its records remain.`);

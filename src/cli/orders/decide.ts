@@ -1,14 +1,13 @@
 /** The commands that delay the notice of an order, and reject one. */
 
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import type { ServerOptions } from './show.ts';
 
-type Options = ServerOptions & RequestOptions;
+
 
 export function registerDelay(orders: Command): void {
   const command = orders
@@ -17,7 +16,7 @@ export function registerDelay(orders: Command): void {
     .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--notice-on <date>', 'the new day or time, in UTC');
   addServerOptions(withRequestOptions(command)).action(
-    async (OrderId: string, options: Options & { readonly noticeOn: string }) => {
+    async (OrderId, options) => {
       const input = { OrderId, NoticeDate: options.noticeOn };
       // Without `--request`, the server refuses the call and logs the attempt.
       if (!(await writeRequest(options.data, 'DelayOrderNotice', input, options)))
@@ -33,7 +32,7 @@ export function registerReject(orders: Command): void {
     .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--reason <text>', 'why');
   addServerOptions(command).action(
-    async (OrderId: string, { data, json, reason }: ServerOptions & { readonly reason: string }) => {
+    async (OrderId, { data, json, reason }) => {
       await callOperator(data, 'RejectOrder', { OrderId, Reason: reason });
       if (json) printJson({ OrderId });
       else print(`Order ${OrderId} is rejected.`);

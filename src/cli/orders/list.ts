@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { noticeWords, type ServerOptions } from './show.ts';
+import { noticeWords,  } from './show.ts';
 
 export const listOrders = (data: string) => callOperator(data, 'ListAllOrders', {});
 
 export function registerList(orders: Command): void {
   const command = orders.command('list').description('list all orders, oldest first');
-  addServerOptions(command).action(async ({ data, json }: ServerOptions) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const { Orders } = await listOrders(data);
     if (json) return printJson({ Orders });
     if (Orders.length === 0) return print('No order is on record.');

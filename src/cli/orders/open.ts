@@ -7,23 +7,13 @@ import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import {
-  checkRequester,
-  type OrderRequestOptions,
-  requestApproval,
-  withOrderRequestOptions,
-} from './request.ts';
+import { checkRequester, requestApproval, withOrderRequestOptions } from './request.ts';
 import { showOrder } from './show.ts';
 
 /** The server validates what the user gives for them. */
 type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
 
-interface Options
-  extends OrderRequestOptions,
-    Readonly<Record<'account' | 'authority' | 'law' | 'basis' | 'document' | 'recipient', string>> {
-  readonly ciphertext?: Ciphertexts;
-  readonly noticeOn?: string;
-}
+
 
 export function registerOpen(orders: Command): void {
   const command = orders
@@ -46,7 +36,7 @@ export function registerOpen(orders: Command): void {
       addCiphertext,
     )
     .option('--notice-on <date>', 'keep the order from the tenant until this day or time, in UTC');
-  withOrderRequestOptions(command).action(async (Scope: readonly string[], options: Options) => {
+  withOrderRequestOptions(command).action(async (Scope, options) => {
     const { key, by, request, reason } = options;
     const requester =
       (key ?? by ?? request ?? reason) === undefined ? undefined : await checkRequester(options);

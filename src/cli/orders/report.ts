@@ -3,12 +3,8 @@ import type { OrderDescription } from '../../server/orders/operations/describe-o
 import { printJson, printNotice, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { listOrders } from './list.ts';
-import type { ServerOptions } from './show.ts';
 
-interface Options extends ServerOptions {
-  readonly from?: string;
-  readonly to?: string;
-}
+
 
 const labels = {
   Received: 'orders received',
@@ -30,7 +26,7 @@ export function registerReport(orders: Command): void {
     .description('count the orders by jurisdiction and outcome, for a transparency report')
     .option('--from <day>', 'count the orders that were opened on this day (UTC) or later', parseDay)
     .option('--to <day>', 'and on this day or earlier', parseDay);
-  addServerOptions(command).action(async ({ data, json, from = '', to = '9999' }: Options) => {
+  addServerOptions(command).action(async ({ data, json, from = '', to = '9999' }) => {
     const all = (await listOrders(data)).Orders.filter(
       ({ Opened }) => Opened >= from && Opened.slice(0, 10) <= to,
     );

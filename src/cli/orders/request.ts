@@ -1,12 +1,13 @@
 /** Writes the request for an order's approval, with the requester's own signature if a key is given. */
 
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { createFile, readText } from '../custodians/files.ts';
-import { draftRequest, type RequestOptions, showFile } from '../custodians/request.ts';
+import { draftRequest, showFile } from '../custodians/request.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { signFile } from '../custodians/sign.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -14,15 +15,11 @@ import { parseOrderArgument } from '../id-arguments.ts';
 import { printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
-import type { ServerOptions } from './show.ts';
 
-export interface OrderRequestOptions extends ServerOptions, RequestOptions {
-  readonly key?: string;
-  readonly yes?: boolean;
-}
+
 
 /** Adds the options of `OrderRequestOptions`. */
-export const withOrderRequestOptions = (command: Command): Command =>
+export const withOrderRequestOptions = optionGroup((command) =>
   addServerOptions(
     command
       .option('--key <file>', 'request approval, and sign with this SSH key', parsePath)
@@ -30,7 +27,9 @@ export const withOrderRequestOptions = (command: Command): Command =>
       .option('--request <file>', 'the file to write, or - for stdout (default: order-ID.json)', parsePath)
       .option('--reason <text>', 'what you checked; approvers, reviewers and the tenant read it')
       .option('--yes', 'sign without asking'),
-  );
+  ));
+
+export type OrderRequestOptions = OptionsOf<typeof withOrderRequestOptions>;
 
 /** Returns the requester's name. It checks the options first, so that a mistake in them leaves no order behind. */
 export async function checkRequester({ data, key, by, request, yes }: OrderRequestOptions): Promise<string> {
@@ -86,7 +85,7 @@ export function registerRequest(orders: Command): void {
     .command('request')
     .description('request approval for an order that was only recorded, or whose request has expired')
     .argument('<order>', 'its id', parseOrderArgument);
-  withOrderRequestOptions(command).action(async (id: string, options: OrderRequestOptions) =>
+  withOrderRequestOptions(command).action(async (id, options) =>
     requestApproval(id, await checkRequester(options), options),
   );
 }

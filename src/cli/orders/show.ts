@@ -4,13 +4,10 @@ import type { OperatorOutput } from '../../server/platform/service/operator/api.
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson, printLines } from '../output.ts';
-import { addServerOptions } from '../program.ts';
+import { addServerOptions, type ServerOptions } from '../program.ts';
 import { percent, readableSize } from '../progress.ts';
 
-export interface ServerOptions {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export function registerShow(orders: Command): void {
   const command = orders

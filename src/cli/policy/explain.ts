@@ -19,7 +19,7 @@ export function registerExplain(policy: Command): void {
     .description('show which statement allowed or refused a request, or what was missing')
     .argument('[id]', 'request id or event id (default: the last refused request)');
   addServerOptions(command).action(
-    async (id: string | undefined, { data, json }: { data: string; json?: boolean }) => {
+    async (id, { data, json }) => {
       await addJournalAdvice(async () => {
         const found = await findRequest(data, id);
         if (json) printJson(found);

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printNotice } from '../output.ts';
@@ -27,7 +27,7 @@ export function registerRemoveStatement(policy: Command): void {
     .argument('<statements...>', 'the Sid of each, or its position from 0 if it has none')
     .description('remove Allow statements from a policy, and print them');
   addProfileOptions(addServerOptions(command)).action(
-    async (arn: string, names: string[], options: ProfileOptions) => {
+    async (arn, names, options) => {
       const api = await ApiClient.open({ ...options, region: arn.split(':')[3] || options.region });
       const calls = callsFor(api, arn);
       const document: Policy = JSON.parse((await calls.read()) ?? '');

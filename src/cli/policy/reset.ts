@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { KEY_HELP, parseKeyArgument } from '../key/alias.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
@@ -11,7 +11,7 @@ export function registerReset(policy: Command): void {
     .description('restore the default policy of a key whose policy no principal can change')
     .argument('<key>', KEY_HELP, parseKeyArgument);
   addServerOptions(withRequestOptions(command)).action(
-    async (Key: string, { data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
+    async (Key, { data, json, ...options }) => {
       if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
       const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
       if (json) printJson(reset);

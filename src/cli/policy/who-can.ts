@@ -23,11 +23,7 @@ export function registerWhoCan(policy: Command): void {
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
     .option('--who <name>', `only ${PERSON_HELP}`);
   addServerOptions(command).action(
-    async (
-      Action: string,
-      Subject: string,
-      { data, json, who }: { data: string; json?: boolean; who?: string },
-    ) => {
+    async (Action, Subject, { data, json, who }) => {
       const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
       const named = new Set(await entriesOfPerson(data, who, Access));
       // Every person also has what is open to all.

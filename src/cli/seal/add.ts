@@ -1,16 +1,13 @@
 import { Argument, type Command } from 'commander';
 import type { NewSlot } from '../../keys/seal/state.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { type SealOptions, showChanged } from './show.ts';
+import {  showChanged } from './show.ts';
 
-interface Options extends SealOptions, RequestOptions {
-  readonly threshold?: string;
-  readonly offDisk?: boolean;
-}
+
 
 export function registerAdd(seal: Command): void {
   const command = seal
@@ -26,7 +23,7 @@ export function registerAdd(seal: Command): void {
       'tell doctor that a copy of the machine’s disks cannot open the slot, as with a TPM',
     );
   addServerOptions(withRequestOptions(command)).action(
-    async (Kind: NewSlot['Kind'], custodians: readonly string[], options: Options) => {
+    async (Kind, custodians, options) => {
       const { data, json, threshold, offDisk } = options;
       if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
         throw new Failure('--threshold takes a number.', EXIT_USAGE);

@@ -13,7 +13,7 @@ export function registerCreate(seal: Command, create: CreateSeal): void {
     .option('--seal-command <command>', 'a shell command that prints the key of the only slot')
     .option('--seal-pkcs11 <uri>', 'the PKCS#11 URI of the device and key of the only slot')
     .option('--config <file>', 'the settings file of the nodes (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .action(async (file: string, _, self: Command) => {
+    .action(async (file, _, self) => {
       const path = await create({ ...givenFlags(self), seal: file });
       print(`Created ${path}. Give a copy to every node with --seal, and keep one in a safe place:`);
       print('without it, nothing in the database can be decrypted.');

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { type SealOptions, showChanged } from './show.ts';
+import {  showChanged } from './show.ts';
 
 export function registerRemove(seal: Command): void {
   const command = seal
@@ -11,7 +11,7 @@ export function registerRemove(seal: Command): void {
     .description('remove a slot, if another one is proved to open')
     .argument('<slot>', 'its name in lockholm seal show');
   addServerOptions(withRequestOptions(command)).action(
-    async (Id: string, options: SealOptions & RequestOptions) => {
+    async (Id, options) => {
       if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
       (options.json ? printJson : showChanged)(await callOperator(options.data, 'RemoveSealSlot', { Id }));
     },

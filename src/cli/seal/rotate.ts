@@ -2,12 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../keys/seal/state.ts';
 import { exposedAfterRotation } from '../../server/custody/seal-exposures.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { type SealOptions, showChanged } from './show.ts';
+import {  showChanged } from './show.ts';
 
 const POLL_MS = 200;
 /** The server has no socket while it rotates, so this command cannot distinguish that from a crash. */
@@ -19,7 +19,7 @@ export function registerRotate(seal: Command): void {
     .description('replace the root, domain, row and session keys, so that an old copy opens no later secret')
     .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
   addServerOptions(withRequestOptions(command)).action(
-    async (options: SealOptions & RequestOptions & { readonly yes?: boolean }) => {
+    async (options) => {
       const { data, json, yes } = options;
       if (await writeRequest(data, 'RotateSeal', {}, options)) return;
       if (!yes)

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { describeSeal, type SealOptions } from './show.ts';
+import { describeSeal,  } from './show.ts';
 
 export function registerShare(seal: Command): void {
   const command = seal
@@ -13,7 +13,7 @@ export function registerShare(seal: Command): void {
     .argument('<name>', 'the custodian')
     .option('--slot <slot>', 'the quorum, if there are several (default: the newest with this custodian)');
   addServerOptions(command).action(
-    async (name: string, { data, json, slot }: SealOptions & { slot?: string }) => {
+    async (name, { data, json, slot }) => {
       const found = (await describeSeal(data)).Slots.filter(({ Id }) => Id === (slot ?? Id))
         .flatMap(({ Custodians = [] }) => Custodians)
         .findLast(({ Name }) => Name === name);

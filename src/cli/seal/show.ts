@@ -5,10 +5,7 @@ import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-export interface SealOptions {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
 
@@ -17,7 +14,7 @@ export function registerShow(seal: Command): void {
     .command('show')
     .description('show the slots of the seal, any of which opens it')
     .option('--check', 'run the program of each slot now, and exit with 1 if one fails');
-  addServerOptions(command).action(async ({ data, json, check }: SealOptions & { check?: boolean }) => {
+  addServerOptions(command).action(async ({ data, json, check }) => {
     const state = await callOperator(data, 'DescribeSeal', check ? { Check: true } : {});
     (json ? printJson : showSeal)(state);
     if (check && state.Slots.some(({ Problem }) => Problem !== undefined)) process.exitCode = EXIT_FAILURE;

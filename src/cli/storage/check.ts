@@ -7,16 +7,13 @@ import { print, printJson, printLines, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine, readableSize } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 const POLL_MS = 500;
 
 export function registerCheck(storage: Command): void {
   const command = storage.command('check').description('check the objects that are stored in S3 for damage');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     await callOperator(data, 'StartStorageCheck', {}).catch((error: unknown) => {
       if (!(error instanceof OperatorFailure && error.code === 'CheckInProgressException')) throw error;
       printNotice('A check is already running; showing its progress.');

@@ -7,7 +7,7 @@ export function registerErase(storage: Command): void {
   const command = storage
     .command('erase')
     .description('erase the keys of deleted and replaced objects from the database; writes wait meanwhile');
-  addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
+  addServerOptions(command).action(async ({ data, json }) => {
     const answer = await callOperator(data, 'EraseStorage', {});
     if (json) printJson(answer);
     else if (answer.HasHistory)

@@ -5,11 +5,7 @@ import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { readableSize } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly hsms?: number;
-}
+
 
 type Size = number | 'none' | 'default';
 
@@ -25,7 +21,7 @@ export function registerLimit(storage: Command): void {
     )
     .option('--hsms <count>', 'the most HSMs in all Regions together', parseCount);
   addServerOptions(command).action(
-    async (AccountId: string, size: Size | undefined, { data, json, hsms }: Options) => {
+    async (AccountId, size, { data, json, hsms }) => {
       if (size === undefined && hsms === undefined) command.error('error: give a size, --hsms, or both');
       const Limit = typeof size === 'number' ? size : undefined;
       const input = {

@@ -5,11 +5,7 @@ import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { readableSize } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly recount?: boolean;
-}
+
 
 export function registerUsage(storage: Command): void {
   const command = storage
@@ -18,7 +14,7 @@ export function registerUsage(storage: Command): void {
     .argument('[account]', 'twelve digits (default: all accounts)')
     .option('--recount', 'count all rows first, in case the database was changed from outside');
   addServerOptions(command).action(
-    async (AccountId: string | undefined, { data, json, recount }: Options) => {
+    async (AccountId, { data, json, recount }) => {
       if (recount) await callOperator(data, 'RecountStorage', {});
       const found = await callOperator(data, 'GetStorageUsage', { AccountId });
       if (json) printJson(found);

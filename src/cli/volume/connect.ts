@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
@@ -7,24 +8,24 @@ import { relay } from '../../keys/volume-host/nbd/relay.ts';
 import { Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { addTaskOptions } from '../task.ts';
 import { createPrivateFolder, statePath } from '../user-state.ts';
 import { Link, type LinkOptions, withoutBrackets } from './link.ts';
 
-interface Options extends TaskOptions, LinkOptions {
-  readonly socket?: string;
-  readonly background?: true;
-}
 
-export function registerConnect(volume: Command): void {
-  const command = volume
+
+const defineCommand = (volume: Command) => addTaskOptions(volume
     .command('connect')
     .description('serve an attached volume on a local NBD socket, until it is detached')
     .argument('<volume>', 'the id of the volume', parseVolumeId)
     .option('--socket <path>', 'where to create the socket (default: in a private folder)')
     .option('--address <host:port>', 'where to reach NBD, if not where the server listens', parseAddress)
-    .option('--background', 'return once the socket is ready, and keep serving it');
-  addTaskOptions(command).action(async (id: string, options: Options) => {
+    .option('--background', 'return once the socket is ready, and keep serving it'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerConnect(volume: Command): void {
+  defineCommand(volume).action(async (id, options) => {
     const path = await chooseSocketPath(id, options.socket);
     if (options.background) return describe(id, path, options, await startInBackground(id));
     await serve(id, path, options);

@@ -1,15 +1,11 @@
 import type { Command } from 'commander';
 import { confirm } from '../confirm.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-}
+
 
 export const VOLUME_HOST_GIVEN_UP =
   'You have given up the volume host. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
@@ -20,7 +16,7 @@ export function registerGiveUpHost(volume: Command): void {
     .command('give-up-host')
     .description('declare the volume host lost, so that a new one is filled from the backup')
     .option('--yes', 'do not ask');
-  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
+  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }) => {
     const described = await callOperator(data, 'DescribeVolumeHost', {});
     const { GivenUp, Effects, Disks } = described;
     if (!GivenUp) {

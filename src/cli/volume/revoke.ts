@@ -3,7 +3,7 @@ import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
 import { print, printJson } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { addTaskOptions } from '../task.ts';
 
 export function registerRevoke(volume: Command): void {
   const command = volume
@@ -12,7 +12,7 @@ export function registerRevoke(volume: Command): void {
     .argument('<volume>', 'the id of the volume')
     .argument('<principal>', 'the ARN of the user or role')
     .addHelpText('after', '\nExit code 3: the volume host has not confirmed it yet.');
-  addTaskOptions(command).action(async (VolumeId: string, Principal: string, options: TaskOptions) => {
+  addTaskOptions(command).action(async (VolumeId, Principal, options) => {
     const api = await ApiClient.open(options);
     const { Pending } = await api.call(lockholm, 'RevokeVolumeConnection', { VolumeId, Principal });
     if (Pending) process.exitCode = EXIT_INCOMPLETE;

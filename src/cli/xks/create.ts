@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
-import { addTaskOptions, finishTask, ignoreError, type TaskOptions } from '../task.ts';
+import { addTaskOptions, finishTask, ignoreError } from '../task.ts';
 import { createStoreCommands } from './aws-commands.ts';
-import { addFileOption, type FileOptions, issueCredential } from './credentials.ts';
-import { addKeyOptions, exposeKey, type KeyOptions } from './keys.ts';
+import { addFileOption, issueCredential } from './credentials.ts';
+import { addKeyOptions, exposeKey } from './keys.ts';
 import { parseName } from './names.ts';
 
 export function registerCreate(group: Command): void {
@@ -16,7 +16,7 @@ export function registerCreate(group: Command): void {
       'create a proxy with a key and a credential, and print the commands for AWS; may be repeated',
     );
   addTaskOptions(addFileOption(addKeyOptions(command))).action(
-    async (Name: string, options: TaskOptions & KeyOptions & FileOptions) => {
+    async (Name, options) => {
       const api = await ApiClient.open(options);
       const { Proxy: found } =
         (await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('NotFoundException'))) ??

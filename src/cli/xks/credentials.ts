@@ -1,4 +1,5 @@
 /** `rotate` and `revoke`. The secret goes only to a file, so that no terminal or shell history has it. */
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -8,16 +9,16 @@ import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
-import { addTaskOptions, ignoreError, type TaskOptions } from '../task.ts';
+import { addTaskOptions, ignoreError } from '../task.ts';
 import { updateStoreCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
-export interface FileOptions {
-  readonly file?: string;
-}
 
-export const addFileOption = (command: Command): Command =>
-  command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)');
+
+export const addFileOption = optionGroup((command) =>
+  command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)'));
+
+export type FileOptions = OptionsOf<typeof addFileOption>;
 
 /** Creates a credential, and writes it in the format that AWS's console imports. Resolves with the path of the file. */
 export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
@@ -43,7 +44,7 @@ export function registerCredentials(group: Command): void {
     .command('rotate')
     .argument('<name>', 'the name of the proxy', parseName)
     .description('add a second credential; the first works until you revoke it');
-  addTaskOptions(addFileOption(rotate)).action(async (Name: string, options: TaskOptions & FileOptions) => {
+  addTaskOptions(addFileOption(rotate)).action(async (Name, options) => {
     const api = await ApiClient.open(options);
     const [old] = (await api.call(xks, 'DescribeProxy', { Name })).Proxy.Credentials;
     const file = await issueCredential(api, Name, options);
@@ -59,7 +60,7 @@ export function registerCredentials(group: Command): void {
     .argument('<name>', 'the name of the proxy')
     .argument('<access-key-id>', 'the id of the credential')
     .description('delete a credential of a proxy');
-  addTaskOptions(revoke).action(async (Name: string, AccessKeyId: string, options: TaskOptions) => {
+  addTaskOptions(revoke).action(async (Name, AccessKeyId, options) => {
     const api = await ApiClient.open(options);
     await api.call(xks, 'DeleteProxyCredential', { Name, AccessKeyId });
     if (options.json) return;

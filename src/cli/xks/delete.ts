@@ -2,14 +2,14 @@ import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { print } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { addTaskOptions } from '../task.ts';
 
 export function registerDelete(group: Command): void {
   const command = group
     .command('delete')
     .argument('<name>', 'the name of the proxy')
     .description('delete a proxy that has no keys, and its credentials');
-  addTaskOptions(command).action(async (Name: string, options: TaskOptions) => {
+  addTaskOptions(command).action(async (Name, options) => {
     await (await ApiClient.open(options)).call(xks, 'DeleteProxy', { Name });
     if (!options.json) print(`The proxy ${Name} was deleted.`);
   });

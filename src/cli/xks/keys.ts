@@ -1,5 +1,6 @@
 /** `add-key` and `remove-key`. */
 
+import { optionGroup } from '../options.ts';
 import { type Command, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as xks from '../../base/aws/shapes/xks.ts';
@@ -11,7 +12,7 @@ import { parseKeyArgument } from '../key/alias.ts';
 import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
 import { print } from '../output.ts';
-import { addTaskOptions, finishTask, showStep, type TaskOptions } from '../task.ts';
+import { addTaskOptions, finishTask, showStep } from '../task.ts';
 import { createKeyCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
@@ -23,14 +24,14 @@ export interface KeyOptions {
   readonly usage?: keyof typeof usages;
 }
 
-export const addKeyOptions = (command: Command): Command =>
+export const addKeyOptions = optionGroup((command) =>
   command
     .option('--key-store <name>', 'keep the new key in the HSMs of this key store')
     .addOption(
       new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy')
         .argParser(parseKeyArgument)
         .conflicts('keyStore'),
-    );
+    ));
 
 export function registerKeys(group: Command): void {
   const add = group
@@ -42,7 +43,7 @@ export function registerKeys(group: Command): void {
       new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(Object.keys(usages)),
     );
   addTaskOptions(addKeyOptions(add)).action(
-    async (Name: string, name: string, options: TaskOptions & KeyOptions) => {
+    async (Name, name, options) => {
       const api = await ApiClient.open(options);
       const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
       const key = await exposeKey(api, before, name, options);
@@ -62,7 +63,7 @@ export function registerKeys(group: Command): void {
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name of the key in the proxy')
     .description('stop exposing a key; the KMS key stays');
-  addTaskOptions(remove).action(async (Name: string, KeyName: string, options: TaskOptions) => {
+  addTaskOptions(remove).action(async (Name, KeyName, options) => {
     await (await ApiClient.open(options)).call(xks, 'DeleteExternalKey', { Name, KeyName });
     if (!options.json) print(`The proxy ${Name} no longer exposes ${KeyName}. The KMS key was not changed.`);
   });

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { print, printFacts, printJson } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { addTaskOptions } from '../task.ts';
 import { usageText } from './keys.ts';
 
 const credentialText = ({ AccessKeyId, LastUsedDate }: xks.ProxyCredential): string =>
@@ -10,7 +10,7 @@ const credentialText = ({ AccessKeyId, LastUsedDate }: xks.ProxyCredential): str
 
 export function registerList(group: Command): void {
   const command = group.command('list').description('list your proxies with their keys and credentials');
-  addTaskOptions(command).action(async (options: TaskOptions) => {
+  addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const { Proxies } = await api.call(xks, 'ListProxies', {});
     if (options.json) return printJson({ Proxies });

@@ -2,12 +2,10 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { printable, printableJson } from '../../../base/text/printable.ts';
 import type { AuditEntry } from '../../../keys/hsm/protocol/audit.ts';
 import { print } from '../../output.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { auditLines, entryOf } from './read.ts';
 
-interface Options extends LoginOptions {
-  readonly first: number;
-}
+
 
 export function registerList(audit: Command): void {
   const command = audit
@@ -16,7 +14,7 @@ export function registerList(audit: Command): void {
       'show the audit log of the first HSM that responds, one entry per line; --json prints JSON lines',
     )
     .option('--first <sequence>', 'start at this entry', sequence, 1);
-  addLoginOptions(command).action(async (options: Options) => {
+  addLoginOptions(command).action(async (options) => {
     const show = options.json ? (entry: AuditEntry) => printableJson(entry) : auditLine;
     await withUserSession(options, async ({ connection }) => {
       for await (const line of auditLines(connection, options.first)) print(show(entryOf(line)));

@@ -1,25 +1,26 @@
+import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { pemOfSpki } from '../../../base/crypto/public-key.ts';
 import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { writeNewFile } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { sequence } from './list.ts';
 import { auditLines, entryOf } from './read.ts';
 
-interface Options extends LoginOptions {
-  readonly path: string;
-  readonly first: number;
-}
 
-export function registerSave(audit: Command): void {
-  const command = audit
+
+const defineCommand = (audit: Command) => addLoginOptions(audit
     .command('save')
     .description('save the signed audit log and the public key of the first HSM that responds')
     .requiredOption('--path <file>', 'a new file; the public key goes into FILE.pem', parsePath)
-    .option('--first <sequence>', 'start at this entry', sequence, 1);
-  setAnswerAction(addLoginOptions(command), save);
+    .option('--first <sequence>', 'start at this entry', sequence, 1));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerSave(audit: Command): void {
+  setAnswerAction(defineCommand(audit), save);
 }
 
 async function save(options: Options): Promise<Answer> {

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { spkiOfPem } from '../../../base/crypto/public-key.ts';
 import {
@@ -7,7 +8,7 @@ import {
   UNSIGNED,
 } from '../../../keys/hsm/protocol/audit.ts';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
-import { addProfileOptions, type ProfileOptions } from '../../api-profile.ts';
+import { addProfileOptions } from '../../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { addServerOptions } from '../../program.ts';
@@ -15,11 +16,7 @@ import { type Answer, setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
 import { compareHeads, readHeads } from './heads.ts';
 
-interface Options extends ProfileOptions {
-  readonly journal?: boolean;
-  readonly json?: boolean;
-  readonly publicKey: string;
-}
+
 
 const problems: Readonly<Record<AuditProblem['problem'], string>> = {
   form: 'is not an audit log entry',
@@ -28,14 +25,17 @@ const problems: Readonly<Record<AuditProblem['problem'], string>> = {
   signature: 'is not signed by the HSM',
 };
 
-export function registerVerify(audit: Command): void {
-  const command = audit
+const defineCommand = (audit: Command) => addServerOptions(addProfileOptions(audit
     .command('verify')
     .argument('<file>', 'what `audit save` wrote', parsePath)
     .description('check a saved audit log without any HSM: no gap, no altered entry, each signed by the HSM')
     .requiredOption('--public-key <file>', 'the HSM’s public key (PEM), from a source you trust', parsePath)
-    .option('--journal', 'also compare it with the heads that the server recorded in your account’s log');
-  setAnswerAction(addServerOptions(addProfileOptions(command)), verify);
+    .option('--journal', 'also compare it with the heads that the server recorded in your account’s log')));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerVerify(audit: Command): void {
+  setAnswerAction(defineCommand(audit), verify);
 }
 
 async function verify(options: Options, file = ''): Promise<Answer> {

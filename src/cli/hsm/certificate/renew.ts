@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
 import { type Certification, expiryOf } from '../../../keys/hsm/protocol/chain.ts';
@@ -6,18 +7,12 @@ import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { replaceSavedAnchor } from '../cluster-profile.ts';
 import { readInput, writeNewFile } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { readAnchor } from '../selection.ts';
 
-interface Options extends LoginOptions {
-  readonly signedCert?: string;
-  readonly newTrustAnchor?: string;
-  readonly createCa?: string;
-}
 
-/** docs/internals/decisions/cluster-key.md says who proves what. */
-export function registerRenew(certificate: Command): void {
-  const command = certificate
+
+const defineCommand = (certificate: Command) => addLoginOptions(certificate
     .command('renew')
     .description(
       'replace the cluster’s certificate or its CA, before or after they expire, with all HSMs active',
@@ -35,8 +30,13 @@ export function registerRenew(certificate: Command): void {
       )
         .argParser(parsePath)
         .conflicts(['signedCert', 'newTrustAnchor']),
-    );
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    ));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+/** docs/internals/decisions/cluster-key.md says who proves what. */
+export function registerRenew(certificate: Command): void {
+  setAnswerAction(defineCommand(certificate), async (options) => {
     const former = await readAnchor(options.trustAnchor);
     const certify = await certifierOf(options, former);
     return withUserSession({ ...options, allowExpired: true }, async ({ connection }) => {

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { setAnswerAction } from '../answer.ts';
 import { withAnyHsm } from '../connect.ts';
-import { addHsmOptions, type Selection } from '../selection.ts';
+import { addHsmOptions } from '../selection.ts';
 
 /** The certificate comes from an authenticated HSM, so that the server cannot have the CA sign a key of its own. */
 export function registerShow(certificate: Command): void {
   const command = certificate
     .command('show')
     .description('print the cluster’s certificate in PEM, even if it has expired');
-  setAnswerAction(addHsmOptions(command), (options: Selection) =>
+  setAnswerAction(addHsmOptions(command), (options) =>
     withAnyHsm({ ...options, allowExpired: true }, async ({ connection: { peer } }) => ({
       data: { certificate: peer.clusterCertificate },
       text: peer.clusterCertificate.trimEnd(),

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { savePin } from './pins.ts';
 
 export function registerReplace(clusterKey: Command): void {
@@ -9,7 +9,7 @@ export function registerReplace(clusterKey: Command): void {
     .description(
       'replace the key that certifies the HSMs; run it on the machine of an HSM, with all HSMs active',
     );
-  setAnswerAction(addLoginOptions(command), (options: LoginOptions) =>
+  setAnswerAction(addLoginOptions(command), (options) =>
     withUserSession(options, async ({ connection }) => {
       const { clusterKey: key, notReached } = await connection.call('replaceClusterKey', {});
       await savePin(connection.peer, key);

@@ -1,23 +1,25 @@
+import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addStateAdvice, connectToHsm } from '../connect.ts';
-import { addLoginOptions, type Credentials, credentials, type LoginOptions, login } from '../login.ts';
+import { addLoginOptions, type Credentials, credentials, login } from '../login.ts';
 import { type Target, targetsOf } from '../selection.ts';
 import { unconfirmed, zeroizeOne } from '../zeroize.ts';
 
-interface Options extends LoginOptions {
-  readonly yes?: boolean;
-}
 
-export function registerZeroize(cluster: Command): void {
-  const command = cluster
+
+const defineCommand = (cluster: Command) => addLoginOptions(cluster
     .command('zeroize')
     .description(
       'erase every HSM of the cluster: all of them have to be selected, by --cluster-id or one --hsm each',
     )
-    .option('--yes', 'erase them');
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    .option('--yes', 'erase them'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerZeroize(cluster: Command): void {
+  setAnswerAction(defineCommand(cluster), async (options) => {
     const targets = await targetsOf(options);
     const who = await credentials(options);
     const members = await requireAll(targets, options, who);

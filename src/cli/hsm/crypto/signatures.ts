@@ -34,11 +34,11 @@ export function registerSignatures(crypto: Command): void {
   const signing = crypto.command('sign').description('sign inside an HSM, and print the signature in base64');
   const verifying = crypto.command('verify').description('verify a signature inside an HSM');
   for (const each of commands) {
-    setAnswerAction(addCommand(signing, each), (options: Options) => sign(each.scheme, options));
+    setAnswerAction(addCommand(signing, each), (options) => sign(each.scheme, options));
     const command = addCommand(verifying, each)
       .option('--signature <base64>', 'the signature, in base64')
       .option('--signature-path <file>', 'the signature, in a file', parsePath);
-    setAnswerAction(command, (options: Options) => verify(each.scheme, options));
+    setAnswerAction(command, (options) => verify(each.scheme, options));
   }
 }
 

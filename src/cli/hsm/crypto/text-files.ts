@@ -1,29 +1,25 @@
 /** The input and output of `lockholm hsm crypto`. */
-import type { Command } from 'commander';
+import { optionGroup, type OptionsOf } from '../../options.ts';
 import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { readInput } from '../files.ts';
-import { filterOption, type KeyFilter } from '../key/key-filter.ts';
+import { filterOption } from '../key/key-filter.ts';
 import type { LoginOptions } from '../login.ts';
 import { STDIN } from '../secrets.ts';
 
-export interface TextOptions extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly in: string;
-  readonly out: string;
-  readonly aad?: string;
-  readonly aadFile?: string;
-}
+
 
 /** Adds the options for the key, the input, the output and the additional authenticated data (AAD). */
-export const addTextOptions = (command: Command): Command =>
+export const addTextOptions = optionGroup((command) =>
   command
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .option('--in <file>', 'the input file; - is standard input', parsePath, STDIN)
     .option('--out <file>', 'the output file; - is standard output', parsePath, STDIN)
     .option('--aad <text>', 'additional authenticated data: not secret, and required again to decrypt')
-    .option('--aad-file <file>', 'read the additional authenticated data from a file', parsePath);
+    .option('--aad-file <file>', 'read the additional authenticated data from a file', parsePath));
+
+export type TextOptions = LoginOptions & OptionsOf<typeof addTextOptions>;
 
 /**
  * Reads the input and the AAD. Rejects with a Failure if options conflict or the input is too large. `overhead` is the

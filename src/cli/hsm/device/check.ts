@@ -11,11 +11,7 @@ import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { readPin } from './login.ts';
 
-interface Options {
-  readonly devices: string;
-  readonly pinFile?: string;
-  readonly json?: boolean;
-}
+
 
 export function registerDeviceCheck(device: Command): void {
   const command = device
@@ -30,7 +26,7 @@ export function registerDeviceCheck(device: Command): void {
     )
     .option('--pin-file <file>', 'also log in with this PIN (- for standard input), and try a temporary key')
     .option('--json', 'print JSON');
-  setAnswerAction(command, async (options: Options, name) => {
+  setAnswerAction(command, async (options, name) => {
     const found = findDevice(options.devices, name);
     const pin = options.pinFile === undefined ? undefined : await readPin(options.pinFile);
     const broker = new BrokerProcess(name, () => undefined);

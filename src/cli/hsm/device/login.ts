@@ -4,7 +4,7 @@ import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { HSM_DEVICE_PIN } from '../../../server/settings/hsm-variables.ts';
 import { Failure } from '../../failure.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
+import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { readSecret } from '../secrets.ts';
 
 export const PIN_HELP = `the PIN of the device, or - for a line of standard input (${HSM_DEVICE_PIN}; default: prompt)`;
@@ -36,7 +36,7 @@ export function registerDeviceLogin(device: Command): void {
     .command('login')
     .description('give a cluster the PIN of its device, which its HSMs then store')
     .option('--pin-file <file>', PIN_HELP);
-  setAnswerAction(addLoginOptions(command), async (options: LoginOptions & { readonly pinFile?: string }) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const who = await credentials(options);
     const pin = await readPin(options.pinFile);
     const name = await withSession(options, who, ({ connection }) => sendPin(connection, pin));

@@ -84,7 +84,7 @@ function parseValue(name: AttributeName, text: string) {
 }
 
 /** Returns an option that takes any number of attributes. */
-export const attributesOption = (flag: string, of: string): Option =>
+export const attributesOption = <Flag extends string>(flag: Flag, of: string) =>
   new Option(`${flag} <name=value...>`, `attributes of ${of}, such as sign=true id=0x01`).argParser(
     parseAttribute,
   );

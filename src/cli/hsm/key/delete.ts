@@ -1,23 +1,20 @@
 import type { Command } from 'commander';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { writeReceipt } from '../receipt/file.ts';
 import { keyReference } from './describe.ts';
-import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
+import { filterOption, findOne } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly receipt?: string;
-}
+
 
 export function registerDelete(key: Command): void {
   const command = key
     .command('delete')
     .description('erase a key that you own on every HSM; earlier backups still contain it')
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .option('--receipt <file>', 'write the signed receipt of the deletion into a new file', parsePath);
-  setAnswerAction(addLoginOptions(command), (options: Options) =>
+  setAnswerAction(addLoginOptions(command), (options) =>
     writeReceipt(options.receipt, async (write) => {
       const handle = await withUserSession(options, async ({ connection }) => {
         const found = await findOne(connection, options.filter);

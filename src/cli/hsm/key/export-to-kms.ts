@@ -7,7 +7,6 @@ import { addLoginOptions } from '../login.ts';
 import { ask } from '../prompt.ts';
 import { exportWarning } from './export-warning.ts';
 import { FILTER, parseFilter } from './key-filter.ts';
-import type { ExportOptions } from './kms-export.ts';
 
 export function registerExportToKms(key: Command): void {
   const command = key
@@ -25,7 +24,7 @@ export function registerExportToKms(key: Command): void {
     )
     .option('--yes', 'export it without being asked');
   addProfileOptions(addLoginOptions(command)).action(
-    async (alias: string, options: ExportOptions & { yes?: true }) => {
+    async (alias, options) => {
       printNotice(exportWarning());
       const answer = options.yes
         ? 'yes'

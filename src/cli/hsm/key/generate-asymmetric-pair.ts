@@ -1,3 +1,4 @@
+import { optionGroup } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import { takeRandom } from '../../../base/crypto/random-pool.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
@@ -29,7 +30,7 @@ export function registerGenerateAsymmetricPair(key: Command): void {
     .addOption(templateOption('unwrap'));
   setAnswerAction(
     addPairOptions(rsa),
-    (options: Options & { modulusSizeBits: number; publicExponent: number }) =>
+    (options) =>
       generate(options, CKM.RSA_PKCS_KEY_PAIR_GEN, {
         MODULUS_BITS: options.modulusSizeBits,
         PUBLIC_EXPONENT: options.publicExponent,
@@ -42,14 +43,14 @@ export function registerGenerateAsymmetricPair(key: Command): void {
       new Option('--curve <name>', 'the curve').choices(Object.keys(curveNames)).makeOptionMandatory(),
     )
     .addOption(templateOption('derive'));
-  setAnswerAction(addPairOptions(ec), (options: Options & { curve: keyof typeof curveNames }) =>
+  setAnswerAction(addPairOptions(ec), (options) =>
     generate(options, options.curve === 'ed25519' ? CKM.EC_EDWARDS_KEY_PAIR_GEN : CKM.EC_KEY_PAIR_GEN, {
       EC_PARAMS: curveNames[options.curve],
     }),
   );
 }
 
-const addPairOptions = (command: Command): Command =>
+const addPairOptions = optionGroup((command) =>
   addLoginOptions(
     command
       .requiredOption('--public-label <label>', 'the label of the public key, which every user can see')
@@ -59,7 +60,7 @@ const addPairOptions = (command: Command): Command =>
       )
       .addOption(attributesOption('--public-attributes', 'the public key'))
       .addOption(attributesOption('--private-attributes', 'the private key')),
-  );
+  ));
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
   const { publicAttributes, privateAttributes } = options;

@@ -4,22 +4,19 @@ import { Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { writeOutput } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
-import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
+import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly path: string;
-}
+
 
 export function registerGenerateFile(key: Command): void {
   const command = key
     .command('generate-file')
     .description('write the public key of a pair into a file')
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .requiredOption('--path <file>', 'the file', parsePath)
     .option('--encoding <encoding>', 'only pem', requirePem);
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { attributes } = await withUserSession(options, ({ connection }) =>
       findOne(connection, options.filter, 'key', hasAttribute('verify-recover')),
     );

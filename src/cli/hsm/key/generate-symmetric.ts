@@ -29,7 +29,7 @@ export function registerGenerateSymmetric(key: Command): void {
       .command(name)
       .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
       .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH);
-    setAnswerAction(addLoginOptions(addNewKeyOptions(command)), (options: Options) =>
+    setAnswerAction(addLoginOptions(addNewKeyOptions(command)), (options) =>
       withUserSession(options, async ({ connection }) =>
         keyAnswer(await describeKey(connection, await generate(connection, mechanism, options))),
       ),

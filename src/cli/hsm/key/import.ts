@@ -7,17 +7,12 @@ import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { attributesOption, curveNames } from './attributes.ts';
 import { describeKey, keyAnswer } from './describe.ts';
 import { storedTemplate } from './new-key.ts';
 
-interface Options extends LoginOptions {
-  readonly label: string;
-  readonly path: string;
-  readonly keyTypeClass?: string;
-  readonly attributes?: AttributeValues;
-}
+
 
 export function registerImport(key: Command): void {
   const group = key.command('import').description('import a public key');
@@ -30,7 +25,7 @@ export function registerImport(key: Command): void {
       new Option('--key-type-class <type>', 'the expected type').choices(['rsa-public', 'ec-public']),
     )
     .addOption(attributesOption('--attributes', 'the key'));
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { label, path } = options;
     const components = componentsOf(spkiOf(await readInput(path), path));
     if (

@@ -25,7 +25,7 @@ export function parseFilter(given: string, before: KeyFilter = {}): KeyFilter {
 }
 
 /** Returns an option that takes conditions, all of which a key must meet. */
-export const filterOption = (flag = '--filter', what = 'the key'): Option =>
+export const filterOption = <Flag extends string>(flag: Flag, what = 'the key') =>
   new Option(`${flag} <filter...>`, `${what}: ${FILTER}`).argParser(parseFilter);
 
 /** Returns the matching keys and certificates that the user may use. */

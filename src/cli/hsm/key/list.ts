@@ -1,17 +1,12 @@
 import type { Command } from 'commander';
 import { print, printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
-import { filterOption, findKeys, type KeyFilter } from './key-filter.ts';
+import { filterOption, findKeys } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter?: KeyFilter;
-  readonly verbose?: boolean;
-  readonly maxItems?: number;
-  readonly startingToken?: number;
-}
+
 
 const lostRuleWarning = (references: readonly string[]): string =>
   `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
@@ -34,7 +29,7 @@ export function registerList(key: Command): void {
     .option('--starting-token <token>', 'the next_token of the previous page', parseCount)
     .option('--verbose', 'show all attributes of each key')
     .addHelpText('after', EXPORT_HELP);
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
     const { startingToken: start = 0, maxItems = all.length } = options;
     const keys = all.slice(start, start + maxItems);

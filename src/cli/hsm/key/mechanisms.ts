@@ -1,24 +1,26 @@
 /** Mechanisms and their parameters, named as in cloudhsm-cli. */
+import { optionGroup, type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import { type Hash, hashes, type Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
 
-export interface HashOptions {
-  readonly hashFunction?: Hash;
-  readonly mgf?: `mgf1-${Hash}`;
-}
 
-export const addHashOption = (command: Command): Command =>
+
+const hashNames = Object.keys(hashes) as Hash[];
+
+export const addHashOption = optionGroup((command) =>
   command.addOption(
-    new Option('--hash-function <hash>', 'the hash').choices(Object.keys(hashes)).default('sha256'),
-  );
+    new Option('--hash-function <hash>', 'the hash').choices(hashNames).default('sha256'),
+  ));
 
-export const addMgfOption = (command: Command): Command =>
+export const addMgfOption = optionGroup((command) =>
   command.addOption(
     new Option('--mgf <function>', 'the mask generation function (default: MGF1 with the same hash)').choices(
-      Object.keys(hashes).map((hash) => `mgf1-${hash}`),
+      hashNames.map((hash) => `mgf1-${hash}` as const),
     ),
-  );
+  ));
+
+export type HashOptions = Partial<OptionsOf<typeof addHashOption> & OptionsOf<typeof addMgfOption>>;
 
 /** Returns the hash parameters of OAEP or PSS. */
 export const hashParameters = ({ hashFunction = 'sha256', mgf = `mgf1-${hashFunction}` }: HashOptions) => ({
@@ -45,7 +47,7 @@ const wrappings = [
 /** Adds a subcommand for each wrapping mechanism. `complete` adds its other options and its action. */
 export function registerWrappings(
   group: Command,
-  complete: (command: Command, mechanismOf: (options: HashOptions) => Mechanism) => void,
+  complete: (command: Command<[], HashOptions>, mechanismOf: (options: HashOptions) => Mechanism) => void,
 ): void {
   for (const { name, alias, type, description } of wrappings) {
     const command = group.command(name).description(description);

@@ -1,32 +1,25 @@
 /** Options of commands that create a key. */
-import { type Command, Option } from 'commander';
+import { optionGroup, type OptionsOf } from '../../options.ts';
+import { Option } from 'commander';
 import {
   type AttributeValues,
   encodeTemplate,
   type Template,
   templateOf,
 } from '../../../keys/hsm/protocol/attributes.ts';
-import { type KeyUsage, keyUsages } from '../../../keys/hsm/protocol/values.ts';
+import { keyUsages } from '../../../keys/hsm/protocol/values.ts';
 import { CKK } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { attributesOption, parseAttribute } from './attributes.ts';
 
-export interface TemplateOptions {
-  readonly unwrapTemplate?: AttributeValues;
-  readonly deriveTemplate?: AttributeValues;
-}
+export type TemplateOptions = Partial<Record<`${'unwrap' | 'derive'}Template`, AttributeValues>>;
 
-export interface NewKeyOptions extends TemplateOptions {
-  readonly label: string;
-  readonly usage: KeyUsage;
-  readonly extractable: boolean;
-  readonly attributes?: AttributeValues;
-}
+
 
 const usages = keyUsages.filter((usage) => usage !== 'public');
 
 /** Returns `--unwrap-template` or `--derive-template`. */
-export const templateOption = (verb: 'unwrap' | 'derive'): Option =>
+export const templateOption = <Verb extends 'unwrap' | 'derive'>(verb: Verb) =>
   new Option(
     `--${verb}-template <name=value...>`,
     `fixed attributes of every key that it ${verb}s, such as key-type=aes (default: sensitive=true extractable=false)`,
@@ -50,7 +43,7 @@ export function safeTemplates(
 }
 
 /** Adds the options for a key's label, usage and attributes. Keys are not extractable by default. */
-export const addNewKeyOptions = (command: Command): Command =>
+export const addNewKeyOptions = optionGroup((command) =>
   command
     .requiredOption('--label <label>', 'the key’s label')
     .addOption(
@@ -64,7 +57,9 @@ export const addNewKeyOptions = (command: Command): Command =>
     .option('--extractable', 'allow exporting the key, wrapped under another key', false)
     .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)')
     .addOption(attributesOption('--attributes', 'the key'))
-    .addOption(templateOption('unwrap'));
+    .addOption(templateOption('unwrap')));
+
+export type NewKeyOptions = OptionsOf<typeof addNewKeyOptions>;
 
 /** Converts the options to the fields of a request for an AES-256 key with default attributes. */
 export const newKeyFields = ({ label, usage, extractable }: NewKeyOptions) => ({

@@ -5,22 +5,19 @@ import { printTable } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { writeOutput } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { readExport } from '../receipt/read.ts';
-import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
+import { filterOption, findOne } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly folder?: string;
-}
+
 
 export function registerReceipts(key: Command): void {
   const command = key
     .command('receipts')
     .description('list the exports of a key, from the receipts that the HSM keeps')
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .option('--folder <folder>', 'write each receipt into this folder, named by its hash', parsePath);
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { receipts, exports } = await withUserSession(options, async ({ connection }) => {
       const { handle } = await findOne(connection, options.filter);
       const found = (await connection.call('listExports', { handle })).receipts.map((each) =>

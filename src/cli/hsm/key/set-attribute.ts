@@ -1,27 +1,27 @@
+import { type OptionsOf } from '../../options.ts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { type AttributeValues, type Template, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseAttribute, showAttributes, templateText } from './attributes.ts';
 import { keyReference } from './describe.ts';
-import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
+import { filterOption, findOne } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly name: string;
-  readonly value: string;
-}
 
-export function registerSetAttribute(key: Command): void {
-  const command = key
+
+const defineCommand = (key: Command) => addLoginOptions(key
     .command('set-attribute')
     .description('change an attribute of a key that you own; only an administrator sets `trusted`')
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .requiredOption('--name <name>', 'the attribute, such as label or extractable')
-    .requiredOption('--value <value>', 'its new value');
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    .requiredOption('--value <value>', 'its new value'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerSetAttribute(key: Command): void {
+  setAnswerAction(defineCommand(key), async (options) => {
     const { filter, name, value } = options;
     const values = parse(options);
     const handle = await withUserSession(options, async ({ connection }) => {

@@ -1,16 +1,11 @@
 import type { Command } from 'commander';
-import type { UserRole } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
 import { keyReference } from './describe.ts';
-import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
+import { filterOption, findOne } from './key-filter.ts';
 
-interface Options extends LoginOptions {
-  readonly filter: KeyFilter;
-  readonly username: string;
-  readonly role?: UserRole;
-}
+
 export interface Sharing {
   readonly name: 'share' | 'unshare';
   readonly message: 'shareKey' | 'unshareKey';
@@ -22,10 +17,10 @@ export function registerSharing(key: Command, { name, message, description, done
   const command = key
     .command(name)
     .description(description)
-    .addOption(filterOption().makeOptionMandatory())
+    .addOption(filterOption('--filter').makeOptionMandatory())
     .requiredOption('--username <name>', 'the other user')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { username, filter } = options;
     const handle = await withUserSession(options, async ({ connection }) => {
       await requireRole(connection, username, options.role);

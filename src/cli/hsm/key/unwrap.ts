@@ -53,7 +53,7 @@ export function registerUnwrap(key: Command): void {
       .addOption(templateOption('derive'));
     setAnswerAction(
       addDataOptions(addLoginOptions(addNewKeyOptions(command)), 'the wrapped key'),
-      async (options: Options) => {
+      async (options) => {
         const filter = options.filter ?? options.wrappingFilter;
         if (filter === undefined)
           throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);

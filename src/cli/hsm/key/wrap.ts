@@ -30,7 +30,7 @@ export function registerWrap(key: Command): void {
         'a new file for the wrapped key; the receipt goes into FILE.receipt (default: print it in base64)',
         parsePath,
       );
-    setAnswerAction(addLoginOptions(command), (options: Options) => {
+    setAnswerAction(addLoginOptions(command), (options) => {
       printNotice(exportWarning());
       const run = () => wrap(options, mechanismOf(options));
       return options.path === undefined

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
@@ -7,24 +8,24 @@ import { adviseOnError } from '../advice.ts';
 import { setAnswerAction } from '../answer.ts';
 import { rememberHsm } from '../cluster-profile.ts';
 import { fingerprint } from '../fingerprint.ts';
-import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
+import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { ask } from '../prompt.ts';
 import { parseAddress, readAnchor, type Target, targetsOf } from '../selection.ts';
 import { fetchUnverifiedIdentity } from '../unverified-identity.ts';
 
-interface Options extends LoginOptions {
-  readonly joining?: ReturnType<typeof parseAddress>;
-  readonly identity?: string;
-}
 
-export function registerApprove(member: Command): void {
-  const command = member
+
+const defineCommand = (member: Command) => addLoginOptions(member
     .command('approve')
     .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
     .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
     .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
-    .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint);
-  setAnswerAction(addLoginOptions(command), async (options: Options, hsmId = '') => {
+    .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerApprove(member: Command): void {
+  setAnswerAction(defineCommand(member), async (options, hsmId = '') => {
     const target =
       options.joining === undefined ? await findMember(options, hsmId) : { address: options.joining };
     const identity = await joiningIdentity(target, hsmId);

@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { printTable } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 
 export function registerList(member: Command): void {
   const command = member
     .command('list')
     .description('list the HSMs of the cluster: who approved each, when, and whether it is reachable');
-  setAnswerAction(addLoginOptions(command), async (options: LoginOptions) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { members } = await withUserSession(options, ({ connection }) =>
       connection.call('listMembers', {}),
     );

@@ -7,12 +7,7 @@ import { fingerprint } from '../fingerprint.ts';
 import { readAnchor, trustAnchorOption } from '../selection.ts';
 import { readVerifiedReceipt } from './read.ts';
 
-interface Options {
-  readonly json?: boolean;
-  readonly trustAnchor: string;
-  readonly clusterCertificate?: string;
-  readonly clusterKey?: string;
-}
+
 
 export function registerVerify(receipt: Command): void {
   const command = receipt
@@ -27,7 +22,7 @@ export function registerVerify(receipt: Command): void {
     )
     .option('--cluster-key <fingerprint>', 'refuse a receipt under an earlier cluster key', fingerprint)
     .option('--json', 'print JSON');
-  setAnswerAction(command, async ({ trustAnchor, clusterCertificate, clusterKey }: Options, file = '') => {
+  setAnswerAction(command, async ({ trustAnchor, clusterCertificate, clusterKey }, file = '') => {
     const cluster = clusterCertificate && (await readInput(clusterCertificate)).toString();
     const statement = readVerifiedReceipt(
       await readInput(file),

@@ -7,16 +7,14 @@ import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { updateClusterProfile } from '../cluster-profile.ts';
 import { writeNewFile } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
 import { recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 
-interface Options extends LoginOptions {
-  readonly unlockCodeFile?: string;
-}
+
 
 export function registerReplace(unlockCode: Command): void {
   const command = unlockCode
@@ -30,7 +28,7 @@ export function registerReplace(unlockCode: Command): void {
       'write the unlock code into a new file instead of showing it',
       parsePath,
     );
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const file = options.unlockCodeFile;
     /** The old code is valid until the new one is confirmed, and `keep` stores the new one before that. */
     const run = (keep: (code: string) => unknown = () => undefined) =>

@@ -1,15 +1,11 @@
 import type { Command } from 'commander';
-import type { UserRole } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
-import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
-import { addNewPasswordOptions, type NewPasswordOptions, newPassword } from '../new-password.ts';
+import { addLoginOptions, credentials, withSession } from '../login.ts';
+import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { requireRole, roleOption } from '../roles.ts';
 
-interface Options extends LoginOptions, NewPasswordOptions {
-  readonly username?: string;
-  readonly role?: UserRole;
-}
+
 
 export function registerChangePassword(user: Command): void {
   const command = user
@@ -19,7 +15,7 @@ export function registerChangePassword(user: Command): void {
     )
     .option('--username <name>', 'the user to change (default: the one that logs in)')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options: Options) => {
+  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
     const who = await credentials(options);
     const username = options.username ?? who.user;
     const password = await newPassword(options, username);

@@ -1,14 +1,11 @@
 import { type Command, Option } from 'commander';
-import { type UserRole, userRoles } from '../../../keys/hsm/protocol/values.ts';
+import { userRoles } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
-import { addNewPasswordOptions, type NewPasswordOptions, newPassword } from '../new-password.ts';
+import { addLoginOptions, credentials, withSession } from '../login.ts';
+import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { assignableRoles } from '../roles.ts';
 
-interface Options extends LoginOptions, NewPasswordOptions {
-  readonly username: string;
-  readonly role: UserRole;
-}
+
 
 export function registerCreate(user: Command): void {
   const command = user
@@ -18,7 +15,7 @@ export function registerCreate(user: Command): void {
     .addOption(
       new Option('--role <role>', 'the new user’s role').choices([...assignableRoles]).makeOptionMandatory(),
     );
-  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options: Options) => {
+  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
     const { username, role } = options;
     const who = await credentials(options);
     const password = await newPassword(options, username);

@@ -1,13 +1,9 @@
 import type { Command } from 'commander';
-import type { UserRole } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
 
-interface Options extends LoginOptions {
-  readonly username: string;
-  readonly role?: UserRole;
-}
+
 
 export function registerDelete(user: Command): void {
   const command = user
@@ -15,7 +11,7 @@ export function registerDelete(user: Command): void {
     .description('delete a user that owns no keys')
     .requiredOption('--username <name>', 'the user to delete')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { username } = options;
     await withUserSession(options, async ({ connection }) => {
       await requireRole(connection, username, options.role);

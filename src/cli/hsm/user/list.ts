@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { printTable } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { roleText } from '../roles.ts';
 
 export function registerList(user: Command): void {
   const command = user
     .command('list')
     .description('list users; failures and sessions are those of the HSM that answers');
-  setAnswerAction(addLoginOptions(command), async (options: LoginOptions) => {
+  setAnswerAction(addLoginOptions(command), async (options) => {
     const { users } = await withUserSession(options, ({ connection }) => connection.call('listUsers', {}));
     const listed = users.map((each) => ({
       username: each.user,

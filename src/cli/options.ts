@@ -1,0 +1,41 @@
+/**
+ * The types of options, inferred from the flags that define them, so that a misspelt flag is a type error.
+ *
+ * Each `.option()` returns the command with a type that has one more option, and `.action()` gives that type to its
+ * function. So the calls must form one chain, and the action's parameters must have no annotation: a type whose
+ * members are all optional would be accepted however they are spelt.
+ */
+import type { Command, OptionValues } from 'commander';
+
+/** A function that adds options to a command, and keeps the types of those that it has already. */
+export interface OptionGroup<Added, Rest extends unknown[] = []> {
+  <Args extends unknown[], Options extends OptionValues, Inherited extends OptionValues>(
+    command: Command<Args, Options, Inherited>,
+    ...rest: Rest
+  ): Command<Args, Options & Added, Inherited>;
+  /** Exists only as a type, for `OptionsOf`. */
+  readonly added?: Added;
+}
+
+/** The options of a group, or of the command that a function returns. */
+export type OptionsOf<Source> = 'added' extends keyof Source
+  ? NonNullable<Source['added']>
+  : Source extends (...given: never[]) => { opts(): infer Options }
+    ? Options
+    : never;
+
+/** Defines options that several commands share, or that a function in another file needs. */
+export const optionGroup = <Added extends OptionValues, Rest extends unknown[]>(
+  add: (command: Command, ...rest: Rest) => { opts(): Added },
+) => add as unknown as OptionGroup<Added, Rest>;
+
+/** Declares values that no flag in the chain defines, since a hook sets them or the table of settings has their flag. */
+export const setElsewhere = <Values extends OptionValues>() =>
+  ((command: Command) => command) as unknown as OptionGroup<Values>;
+
+/** Returns a group that adds its options only if the condition holds. */
+export const onlyIf = <Added>(condition: boolean, group: OptionGroup<Added>) =>
+  ((command: Command) => (condition ? group(command) : command)) as unknown as OptionGroup<Partial<Added>>;
+
+/** The same options, for a function whose callers also pass on values that may be undefined. */
+export type OrUndefined<Options> = { readonly [Name in keyof Options]: Options[Name] | undefined };
