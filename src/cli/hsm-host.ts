@@ -1,14 +1,11 @@
-import { optionGroup } from './options.ts';
-import { type Command, Option } from 'commander';
-import { OWN_HARDWARE } from '../custody/laws.ts';
+import { type AddOptions, addRecoveryOptions, addRegistrationOptions, type RecoveryOptions } from './hsm/machine/options.ts';
+import { type Command } from 'commander';
 import type { BackupTarget } from '../keys/hsm-host/backup-target.ts';
 import type { HostFolder, ServedHsms } from '../server/supervisor/served-hsms.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { type AddOptions, planMachine } from './hsm/machine/add.ts';
-import { type BackupOptions, backupTargetText, chooseBackupTarget } from './hsm/machine/backup-target.ts';
-import type { MachineRestoreOptions } from './hsm/machine/restore.ts';
+import { planMachine } from './hsm/machine/add.ts';
+import { backupTargetText, chooseBackupTarget } from './hsm/machine/backup-target.ts';
 import { print } from './output.ts';
-import { parsePath } from './path-argument.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
 
@@ -20,7 +17,7 @@ export interface HsmHostParts {
   start(flags: Flags, backupTarget: BackupTarget): Promise<ServedHsms>;
 }
 
-type Options = AddOptions & BackupOptions & Partial<MachineRestoreOptions>;
+type Options = AddOptions & RecoveryOptions;
 
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 
@@ -34,22 +31,7 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
     command,
     flags.filter(({ key }) => KEYS.includes(key)),
   );
-  command
-    .option(
-      '--profile <name>',
-      'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
-    )
-    .option(
-      '--provider <name>',
-      `with --profile: who rents this machine out, or ${OWN_HARDWARE} if it is your own`,
-    )
-    .option('--provider-law <laws>', 'the law of that company, such as US')
-    .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
-    .option(
-      '--zones <zones>',
-      'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
-    );
-  addRecoveryOptions(command).action(async (options, self) => {
+  addRecoveryOptions(addRegistrationOptions(command)).action(async (options, self) => {
     const plan = await planMachine(options);
     const given = { ...plan?.defaults, ...givenFlags(self) };
     const folder = await inspect(given);
@@ -76,33 +58,7 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
   });
 }
 
-const addRecoveryOptions = optionGroup((command) =>
-  command
-    .addOption(
-      new Option(
-        '--recovery-key <file>',
-        'send backups to the server, encrypted to this key; it is created if missing (default for a new machine with --profile: ~/lockholm-secrets/recovery-key.txt)',
-      )
-        .argParser(parsePath)
-        .conflicts(['backupFolder', 'backupToServer']),
-    )
-    .addOption(
-      new Option('--backup-folder <folder>', 'send no backups to the server, and write them to this folder')
-        .argParser(parsePath)
-        .conflicts('backupToServer'),
-    )
-    .option('--backup-to-server', 'on a machine of the operator: send backups without a recovery key')
-    .option(
-      '--restore <secrets>',
-      'with --profile: replace a lost machine, given the folder of your secrets',
-      parsePath,
-    )
-    .option(
-      '--from <folder>',
-      'with --restore: use the backups in this folder instead of the server’s',
-      parsePath,
-    )
-    .option('--yes', 'with --restore: do not ask'));
+
 
 async function planReplacement(options: Options, folder: HostFolder) {
   const { restore, from, profile } = options;

@@ -24,7 +24,7 @@ import { givenFlags } from './program.ts';
 
 /** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/task-commands.md#setting-up-a-server. */
 export function registerInit(program: Command): void {
-  const command = program
+  const withOwn = program
     .command('init')
     .summary('set up a server for real data')
     .description(
@@ -40,7 +40,7 @@ export function registerInit(program: Command): void {
       '\nThe other settings of lockholm serve can be given too. See docs/operate/production.md.',
     )
     .allowExcessArguments();
-  addShareOption(command);
+  const command = addShareOption(withOwn);
   for (const { key, takes, text } of questions) command.option(`--${key} ${takes}`, text);
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
   command.action(async ({ dryRun = false, anotherNode, restore, at, share }) => {

@@ -1,4 +1,7 @@
 /** Writes new access keys to a join file or a credentials file, or shows them once. */
+import { type OptionsOf } from './options.ts';
+import { type ServerOptions } from './program.ts';
+import { type addKeyOptions } from './account/key-options.ts';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -18,15 +21,7 @@ import {
   requireProfileName,
 } from './profile-file.ts';
 
-export interface KeyOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly profile?: string;
-  readonly profileFile?: string;
-  readonly out?: string;
-  readonly url?: string;
-  readonly ca?: string;
-}
+export type KeyOptions = ServerOptions & OptionsOf<typeof addKeyOptions>;
 
 export interface NewKey {
   readonly accountId: string;

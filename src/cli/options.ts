@@ -17,8 +17,13 @@ export interface OptionGroup<Added, Rest extends unknown[] = []> {
   readonly added?: Added;
 }
 
-/** The options of a group, or of the command that a function returns. */
-export type OptionsOf<Source> = 'added' extends keyof Source
+/**
+ * The options of a group, or of the command that a function returns. If they are passed to a function with a type of
+ * its own, give that type's keys as `_Needed`: each of them must then have a flag.
+ */
+export type OptionsOf<Source, _Needed extends keyof Inferred<Source> = never> = Inferred<Source>;
+
+type Inferred<Source> = 'added' extends keyof Source
   ? NonNullable<Source['added']>
   : Source extends (...given: never[]) => { opts(): infer Options }
     ? Options
@@ -39,3 +44,6 @@ export const onlyIf = <Added>(condition: boolean, group: OptionGroup<Added>) =>
 
 /** The same options, for a function whose callers also pass on values that may be undefined. */
 export type OrUndefined<Options> = { readonly [Name in keyof Options]: Options[Name] | undefined };
+
+/** Returns the names in a table as the choices of a flag, whose value then has the type of those names. */
+export const namesOf = <Table extends object>(table: Table) => Object.keys(table) as (keyof Table & string)[];

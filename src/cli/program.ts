@@ -96,10 +96,10 @@ export const withDataFolder = setElsewhere<{ data: string }>();
 
 /** Adds the options that locate the server, and `--json`. */
 export const addServerOptions = optionGroup((command) =>
-  withDataFolder(command)
+  withDataFolder(command
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .option('--json', 'print JSON'));
+    .option('--json', 'print JSON')));
 
 export type ServerOptions = OptionsOf<typeof addServerOptions>;
 

@@ -1,11 +1,12 @@
 /** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
+import { withDataFolder } from './program.ts';
 import type { Command } from 'commander';
 import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';
 import { withRequestOptions } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { findHoldStep } from './recover/holds.ts';
-import { findSteps, type Step } from './recover/steps.ts';
+import { findSteps, type Step, addDecisionOptions } from './recover/steps.ts';
 
 
 
@@ -14,15 +15,11 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .command('recover')
     .summary('say what a server has lost, and bring it back into service')
     .description('say what a server has lost or refuses, and bring it back into service')
-    .option('--yes', 'do what is shown; without this, it is only shown')
-    .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
-    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
-    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it');
-  withRequestOptions(command)
+    .option('--yes', 'do what is shown; without this, it is only shown');
+  const withOwn = withRequestOptions(addDecisionOptions(command))
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
-  addSealOptions(addBucketOptions(command, settings), settings).action(
+  addSealOptions(addBucketOptions(withDataFolder(withOwn), settings), settings).action(
     async (options, self) => {
       const { data, json, yes, keep = false } = options;
       const shown: Step[] = [];

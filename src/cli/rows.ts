@@ -2,12 +2,9 @@ import type { Command } from 'commander';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { print, printJson, printTable } from './output.ts';
-import { addServerOptions } from './program.ts';
+import { addServerOptions, type ServerOptions } from './program.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-}
+
 
 const RESTART = 'Restart the server, or every node.';
 
@@ -18,7 +15,7 @@ export function registerRows(program: Command): void {
   ).action(check);
 }
 
-async function check({ data, json }: Options): Promise<void> {
+async function check({ data, json }: ServerOptions): Promise<void> {
   const output = await callOperator(data, 'CheckRows', {});
   const { Count, Rows, Incomplete, Held, Digest } = output;
   if (json) printJson(output);

@@ -1,3 +1,4 @@
+import { type OptionsOf } from './options.ts';
 import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { resolve as resolvePath } from 'node:path';
@@ -20,12 +21,7 @@ import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
 const POLL_MS = 50;
 
-interface Options extends ProfileOptions {
-  /** The former name of `--endpoint-url`. */
-  readonly endpoint?: string;
-  readonly timeout: string;
-  readonly json?: boolean;
-}
+
 
 interface ListenSettings {
   readonly listen: { readonly host: string; readonly port: number };
@@ -33,19 +29,24 @@ interface ListenSettings {
   readonly tlsCert: string | null;
 }
 
-export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
-  const command = program
+const defineCommand = (program: Command) => addProfileOptions(addServerOptions(program
     .command('wait')
     .description('wait until a server is ready, for scripts')
     .addOption(new Option('--endpoint <url>').hideHelp())
-    .option('--timeout <seconds>', 'fail if the server is not ready by then', '60');
+    .option('--timeout <seconds>', 'fail if the server is not ready by then', '60')));
+
+/** `--endpoint` is the former name of `--endpoint-url`. */
+type Options = ProfileOptions & Omit<OptionsOf<typeof defineCommand>, keyof ProfileOptions>;
+
+export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
+  const command = defineCommand(program);
   // `data` gets a default before the action runs, so the action cannot see whether the flag was given.
   let namesServer = false;
   for (const flag of ['data', 'config'])
     command.on(`option:${flag}`, () => {
       namesServer = true;
     });
-  addProfileOptions(addServerOptions(command)).action(async (options) => {
+  command.action(async (options) => {
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
     const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
     const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);

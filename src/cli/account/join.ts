@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { writeFile } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -18,17 +19,9 @@ import { createPrivateFolder, statePath } from '../user-state.ts';
 import { saveProfiles } from './join-profiles.ts';
 import { parseEndpoint } from './key-options.ts';
 
-interface Options {
-  readonly profile?: string;
-  readonly identity?: string;
-  readonly url?: string;
-  readonly ca?: string;
-  readonly newKey?: true;
-  readonly json?: true;
-}
 
-export function registerJoin(account: Command): void {
-  account
+
+const defineCommand = (account: Command) => account
     .command('join')
     .description('as a tenant: turn the file from the operator into a profile for aws and lockholm')
     .argument('[file]', 'the file, or - for standard input', parsePath)
@@ -42,7 +35,12 @@ export function registerJoin(account: Command): void {
     .option('--identity <file>', 'the age key that opens the file (default: that of --new-key)', parsePath)
     .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
     .option('--ca <file>', 'the CA of the server’s certificate, if the file lacks it', parsePath)
-    .option('--json', 'print JSON')
+    .option('--json', 'print JSON');
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerJoin(account: Command): void {
+  defineCommand(account)
     .action((path, options) => {
       if ((path === undefined) !== (options.newKey === true))
         throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);

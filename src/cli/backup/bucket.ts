@@ -1,5 +1,5 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+import { optionGroup, type OptionsOf, setElsewhere } from '../options.ts';
 import { type Command, type CommandUnknownOpts } from 'commander';
 import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
@@ -45,7 +45,7 @@ export const addBucketOptions = optionGroup((command, settings: BackupSettings) 
   ));
 
 export const addSealOptions = optionGroup((command, settings: BackupSettings) =>
-  addShareOption(addFlags(command, settings, SEAL_FLAGS)));
+  addShareOption(setElsewhere<{ seal?: string }>()(addFlags(command, settings, SEAL_FLAGS))));
 
 export const addShareOption = optionGroup((command) =>
   command.option(

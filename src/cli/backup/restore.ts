@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -26,19 +27,12 @@ import {
   repeatedFlags,
   settingFlags,
 } from './bucket.ts';
-import { addObjectOptions, type ObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
+import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
 import { promotionCommands } from './promote.ts';
 
-interface Options extends ObjectOptions {
-  readonly data: string;
-  readonly config?: string;
-  readonly at?: number;
-  readonly volumeData?: string;
-  readonly store?: string;
-  readonly json?: boolean;
-}
 
-export function registerRestore(backup: Command, settings: BackupSettings): void {
+
+function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
     .argument(
       '<repository>',
@@ -54,7 +48,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
     );
-  addStoreOptions(addObjectOptions(command))
+  return addStoreOptions(addObjectOptions(command))
     .option(
       '--volume-data <folder>',
       'with --store, a new or empty folder that takes the volumes, for a new volume host',
@@ -62,7 +56,13 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     )
     .option('--json', 'print JSON')
     .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
-    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
+    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.');
+}
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerRestore(backup: Command, settings: BackupSettings): void {
+  defineCommand(backup, settings)
     .action(async (folder, options, self) => {
       const { data, at, volumeData, json } = options;
       const objectBucket = objectBucketOf(options);

@@ -1,18 +1,15 @@
 /** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
 
+import { type TaskOptions } from '../task.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { ApiClient } from '../api-client.ts';
-import type { ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';
 import { print, printJson } from '../output.ts';
 import { type Answers, answered, lawsIn } from './declared-answers.ts';
 
-interface Options extends Answers, ProfileOptions {
-  readonly machine: string | undefined;
-  readonly json?: true;
-}
+type Options = Answers & TaskOptions & { readonly machine: string | undefined };
 
 const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
 

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
@@ -5,7 +6,7 @@ import { processUser } from '../../base/processes/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { loadSettings } from '../../server/settings/settings.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
@@ -27,19 +28,11 @@ import {
 } from './declared-answers.ts';
 import { DeclaredNames } from './declared-names.ts';
 
-interface Options extends Answers, Partial<ProfileOptions> {
-  readonly config?: string;
-  readonly machine?: string;
-  /** The name that `--machine` had in 0.3. */
-  readonly host?: string;
-  readonly by: string;
-  readonly json?: true;
-}
+
 
 const repeated = (value: string, before: readonly string[] = []) => [...before, value];
 
-export function registerDeclare(custody: Command): void {
-  const command = custody
+const defineCommand = (custody: Command) => addServerOptions(addProfileOptions(custody
     .command('declare')
     .description('declare who runs the server, on whose machine, and under which laws')
     .option('--law <laws>', 'the law that you are under, such as DE; or NAME=LAW for somebody else', repeated)
@@ -68,8 +61,16 @@ export function registerDeclare(custody: Command): void {
     .addHelpText(
       'after',
       '\nWithout answers, the command asks. Other declarations are kept. As a tenant, add --profile.',
-    );
-  addServerOptions(addProfileOptions(command)).action((options) => declare(options, process.env));
+    )));
+
+/** `--host` is the name that `--machine` had in 0.3. */
+type Given = OptionsOf<typeof defineCommand, keyof Answers>;
+
+/** This command finds the data folder itself. */
+type Options = Omit<Given, 'data'> & Partial<Pick<Given, 'data'>>;
+
+export function registerDeclare(custody: Command): void {
+  defineCommand(custody).action((options) => declare(options, process.env));
 }
 
 /** Declares as a tenant if the options or the environment select a profile, and otherwise as the operator. */

@@ -1,3 +1,4 @@
+import { type OptionsOf } from '../options.ts';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
@@ -13,20 +14,13 @@ import { withAnyHsm } from './connect.ts';
 import { writeNewFile } from './files.ts';
 import { modeDescription } from './mode.ts';
 import { passwordOption, readSecret } from './secrets.ts';
-import { addHsmOptions, type Selection } from './selection.ts';
+import { addHsmOptions } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
 
-interface Options extends Selection {
-  readonly user: string;
-  readonly passwordFile?: string;
-  readonly password?: string;
-  readonly unlockCodeFile?: string;
-  readonly unattended?: boolean;
-}
 
-export function registerActivate(hsm: Command): void {
-  const command = hsm
+
+const defineCommand = (hsm: Command) => addHsmOptions(hsm
     .command('activate')
     .description('create the first administrator and the unlock code of an initialized cluster')
     .option('--user <name>', 'the administrator', 'admin')
@@ -40,10 +34,15 @@ export function registerActivate(hsm: Command): void {
       parsePath,
     )
     .addOption(passwordOption('passwordFile'))
-    .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt');
+    .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt'));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerActivate(hsm: Command): void {
+  const command = defineCommand(hsm);
   // `cluster activate` is the name in cloudhsm-cli, whose scripts parse JSON.
   if (hsm.name() === 'cluster') command.setOptionValue('json', true);
-  setAnswerAction(addHsmOptions(command), activate);
+  setAnswerAction(command, activate);
 }
 
 async function activate(options: Options): Promise<Answer> {

@@ -1,10 +1,11 @@
 /** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
+import { type OptionsOf } from '../options.ts';
 import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { confirm } from '../confirm.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { describeCluster, listClusters } from '../key-store/cluster.ts';
 import { callOperator } from '../operator-client.ts';
@@ -12,30 +13,31 @@ import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 
-interface Options extends TaskOptions {
-  readonly yes?: boolean;
-  readonly erase?: boolean;
-}
+
 
 const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
 
 export const HSM_HOST_GIVEN_UP =
   'You have given up the HSM host. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
 
-export function registerGiveUp(hsm: Command): void {
-  const one = hsm
+const defineGiveUp = (hsm: Command) => addTaskOptions(hsm
     .command('give-up')
     .argument('<hsm-id>', 'the HSM: hsm-...')
     .description('remove an HSM that is lost, or cannot be unlocked, without a last backup')
     .option('--erase', 'if its machine answers: erase its files there')
-    .option('--yes', 'do not ask');
-  addTaskOptions(one).action(giveUpHsm);
-  const host = hsm
+    .option('--yes', 'do not ask'));
+
+type Options = OptionsOf<typeof defineGiveUp>;
+
+const defineGiveUpHost = (hsm: Command) => addServerOptions(withRequestOptions(hsm
     .command('give-up-host')
     .argument('<host>', 'its name or address in the settings, without the port')
     .description('as the operator, give up a lost host with the HSMs of all accounts on it')
-    .option('--yes', 'do not ask');
-  addServerOptions(withRequestOptions(host)).action(giveUpHost);
+    .option('--yes', 'do not ask')));
+
+export function registerGiveUp(hsm: Command): void {
+  defineGiveUp(hsm).action(giveUpHsm);
+  defineGiveUpHost(hsm).action(giveUpHost);
 }
 
 async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
@@ -83,7 +85,7 @@ export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
   `This gives up the machine ${MachineId} at ${Address}. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
 
 /** `lockholm hsm machine give-up`. */
-export async function giveUpMachine(id: string, options: Options): Promise<void> {
+export async function giveUpMachine(id: string, options: Omit<Options, 'erase'>): Promise<void> {
   const api = await ApiClient.open(options);
   const machine = (await api.call(model, 'ListHsmMachines', {})).Machines.find(
     ({ MachineId }) => MachineId === id,
@@ -118,7 +120,7 @@ export async function giveUpConfirmed(
 
 async function giveUpHost(
   Host: string,
-  { data, json, yes, ...options }: Options & RequestOptions,
+  { data, json, yes, ...options }: OptionsOf<typeof defineGiveUpHost>,
 ): Promise<void> {
   const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
   if (options.request) printNotice(Effects.join('\n'));

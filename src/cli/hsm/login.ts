@@ -1,5 +1,5 @@
 /** Every command logs in on its own. Sessions end with the command, and are never stored. */
-import { optionGroup } from '../options.ts';
+import { optionGroup, setElsewhere, type OptionsOf } from '../options.ts';
 import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
@@ -12,13 +12,10 @@ import { rememberGeneration } from './generations.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
 
-export interface LoginOptions extends Selection {
-  readonly user?: string;
-  readonly passwordFile?: string;
-  readonly withUnlockCode?: string;
-  /** From the variables of cloudhsm-cli. */
-  readonly pin?: Pick<Credentials, 'password' | 'role'>;
-}
+export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
+
+/** The variables of cloudhsm-cli supply `pin`. */
+const withPin = setElsewhere<{ pin?: Pick<Credentials, 'password' | 'role'> }>();
 
 export interface HsmSession extends ConnectedHsm {
   readonly connection: HsmConnection;
@@ -28,7 +25,7 @@ export interface HsmSession extends ConnectedHsm {
 
 /** Adds the options that select HSMs and supply credentials. */
 export const addLoginOptions = optionGroup((command) =>
-  addHsmOptions(command)
+  withPin(addHsmOptions(command))
     .addOption(new Option('--user <name>', 'the user to log in as').env(HSM_USER))
     .option(
       '--password-file <file>',

@@ -1,5 +1,5 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
-import { optionGroup } from '../options.ts';
+import { optionGroup, setElsewhere, type OptionsOf } from '../options.ts';
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
@@ -16,20 +16,15 @@ import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { fingerprint } from './fingerprint.ts';
 
-export interface Selection {
-  readonly hsm?: readonly HsmAddress[];
-  readonly clusterId?: string;
-  /** The path of the CA certificate. */
-  readonly trustAnchor: string;
+/** Which HSMs to reach, and how to authenticate them. `clusterKey` replaces the pinned fingerprint. */
+export interface Selection extends OptionsOf<typeof addHsmOptions> {
   /** Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key, hexadecimal. */
   readonly identity?: string;
-  /** The fingerprint of the cluster's present key. It replaces the pinned one. */
-  readonly clusterKey?: string;
   /** Set by the commands that end an expiry, and by no option. The cluster's key must then be pinned. */
   readonly allowExpired?: true;
-  readonly data: string;
-  readonly json?: boolean;
 }
+
+const withTrustAnchor = setElsewhere<{ trustAnchor: string }>();
 
 export interface Target {
   readonly address: HsmAddress;
@@ -42,7 +37,7 @@ export interface Target {
 }
 
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
-export const addHsmOptions = optionGroup((command) =>
+export const addHsmOptions = optionGroup((command) => withTrustAnchor(
   addServerOptions(command)
     .addOption(
       new Option('--hsm <host:port>', `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`)
@@ -68,7 +63,7 @@ export const addHsmOptions = optionGroup((command) =>
       new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
         'trustAnchor',
       ),
-    ));
+    )));
 
 /** Returns the option `--trust-anchor`. */
 export const trustAnchorOption = () =>

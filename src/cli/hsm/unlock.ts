@@ -12,7 +12,7 @@ import { fingerprint } from './fingerprint.ts';
 import { lastSeenGeneration } from './generations.ts';
 import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
-import { addHsmOptions, targetsOf } from './selection.ts';
+import { addHsmOptions, targetsOf, type Selection } from './selection.ts';
 
 
 
@@ -31,7 +31,7 @@ const defineCommand = (hsm: Command) => addHsmOptions(hsm
       fingerprint,
     ));
 
-type Options = OptionsOf<typeof defineCommand>;
+type Options = Selection & Omit<OptionsOf<typeof defineCommand>, 'identity'>;
 
 export function registerUnlock(hsm: Command): void {
   setAnswerAction(

@@ -1,10 +1,10 @@
 /** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
+import { type AdminOptions } from './options.ts';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import { randomPassword } from '../../keys/hsm/client/password.ts';
 import { userRoles } from '../../keys/hsm/protocol/values.ts';
 import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
-import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import {
@@ -17,12 +17,9 @@ import {
 import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
 import { parseAddress, type Selection } from '../hsm/selection.ts';
 import { quoteForShell } from '../output.ts';
-import { allPages, poll, type TaskOptions } from '../task.ts';
+import { allPages, poll } from '../task.ts';
 
-export interface AdminOptions extends TaskOptions {
-  readonly user?: string;
-  readonly passwordFile?: string;
-}
+
 
 export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
   const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {
@@ -134,8 +131,6 @@ function savedPassword(
       `If that store was renamed or moved, add --password-file ${quoteForShell(file)}`,
   );
 }
-
-export const PASSWORD_HELP = `the administrator’s password, or - for a line of standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
 
 /** Creates `kmsuser` or resets its password, and returns that. It is not saved: KMS replaces it when it connects. */
 export async function resetKmsUser({ connection }: HsmSession): Promise<string> {

@@ -1,10 +1,10 @@
+import { addAdminOptions } from './options.ts';
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
-import { ADMIN } from '../hsm/cluster-profile.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
-import { type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
+import { type AsAdmin, adminSessions, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
 import { type DescribedKeyStore, disconnectStore, requireStore, settledStore, storeResult } from './store.ts';
 
@@ -12,10 +12,8 @@ export function registerConnect(keyStore: Command): void {
   const command = keyStore
     .command('connect')
     .argument('<name>', 'the name of the key store')
-    .description('let KMS use the keys of a store again')
-    .option('--user <name>', 'an administrator of the HSMs', ADMIN)
-    .option('--password-file <file>', PASSWORD_HELP);
-  addTaskOptions(command).action(async (name, options) => {
+    .description('let KMS use the keys of a store again');
+  addTaskOptions(addAdminOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);
     if (external !== undefined)

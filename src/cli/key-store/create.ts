@@ -1,3 +1,4 @@
+import { addClusterOptions, type ClusterOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -9,36 +10,23 @@ import { ApiClient } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { anchorPath, type ClusterProfile, existingFile, readClusterProfile } from '../hsm/cluster-profile.ts';
-import { PIN_HELP, readPin } from '../hsm/device/login.ts';
+import { readPin } from '../hsm/device/login.ts';
 import { RECOVERY_KEY_FILE } from '../hsm/recovery-key.ts';
 import { readAnchor } from '../hsm/selection.ts';
-import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { writeState } from '../user-state.ts';
-import { adminSessions, describeCluster, PASSWORD_HELP } from './cluster.ts';
+import { adminSessions, describeCluster } from './cluster.ts';
 import { connectStore } from './connect.ts';
-import { addMachineOptions, requireReachableHsms } from './machine-options.ts';
-import { type ClusterOptions, findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
+import { requireReachableHsms } from './machine-options.ts';
+import {  findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
 import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
 export function registerCreate(keyStore: Command): void {
   const command = keyStore
     .command('create')
     .argument('<name>', 'the name of the key store')
-    .description('create a cluster of two HSMs, and a connected key store; if interrupted, run it again')
-    .option(
-      '--secrets <folder>',
-      'where to write the cluster’s secrets (default: ~/lockholm-secrets)',
-      parsePath,
-    );
-  addMachineOptions(command)
-    .option(
-      '--device <name>',
-      'generate and use its keys inside this PKCS#11 device: docs/operate/devices.md',
-    )
-    .option('--pin-file <file>', PIN_HELP)
-    .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`);
-  addTaskOptions(command).action(async (name, options) => {
+    .description('create a cluster of two HSMs, and a connected key store; if interrupted, run it again');
+  addTaskOptions(addClusterOptions(command)).action(async (name, options) => {
     if (options.pinFile !== undefined && options.device === undefined)
       throw new Failure('--pin-file needs --device.', EXIT_USAGE);
     const api = await ApiClient.open(options);

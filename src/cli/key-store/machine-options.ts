@@ -1,5 +1,5 @@
 /** The options that say on which machines a store's secrets and HSMs are. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+import { optionGroup, type OptionsOf, type OrUndefined } from '../options.ts';
 import { Option } from 'commander';
 import { secretsLocations } from '../../base/aws/secrets-tag.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -22,7 +22,7 @@ export const addMachineOptions = optionGroup((command) =>
     )
     .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one'));
 
-export type MachineOptions = OptionsOf<typeof addMachineOptions>;
+export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
 
 /** The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of reach. */
 export async function requireReachableHsms(

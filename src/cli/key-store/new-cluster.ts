@@ -1,5 +1,6 @@
 /** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
 
+import { type ClusterOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -34,21 +35,16 @@ import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
 import {
-  type AdminOptions,
+  
   type AsAdmin,
   awaitCluster,
   hsmText,
   requireProfile,
   trustedAddress,
 } from './cluster.ts';
-import type { MachineOptions } from './machine-options.ts';
 import { locateThisMachine } from './secrets-location.ts';
 
-export interface ClusterOptions extends AdminOptions, MachineOptions {
-  readonly secrets?: string;
-  readonly device?: string;
-  readonly pinFile?: string;
-}
+
 
 export interface Setup {
   readonly api: ApiClient;

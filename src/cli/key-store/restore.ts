@@ -2,7 +2,7 @@
  * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the secrets and
  * changes nothing. Each later step reads the current state first, so an interrupted run continues.
  */
-import { optionGroup } from '../options.ts';
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
@@ -38,16 +38,9 @@ import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets
 import { locateThisMachine } from './secrets-location.ts';
 import { disconnectStore, listStores, requireStore } from './store.ts';
 
-export interface BackupSourceOptions extends TaskOptions {
-  readonly secrets?: string;
-  readonly from?: string;
-}
 
-export interface RestoreOptions extends BackupSourceOptions, MachineOptions {
-  readonly yes?: boolean;
-  /** The zones in which this machine gets HSMs. Default: all. */
-  readonly zones?: readonly string[] | undefined;
-}
+
+
 
 export interface RestorePlan {
   readonly api: ApiClient;
@@ -72,14 +65,22 @@ export const addBackupOptions = optionGroup((command) =>
     .option('--secrets <folder>', SECRETS_HELP, parsePath)
     .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath));
 
-export function registerRestore(keyStore: Command): void {
+function defineCommand(keyStore: Command) {
   const command = keyStore
     .command('restore')
     .argument('<name>', 'the name of the key store, or the id of a cluster')
     .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
     .option('--secrets <folder>', SECRETS_HELP, parsePath);
-  addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys');
-  addTaskOptions(command).action(async (name, options) => {
+  return addTaskOptions(addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys'));
+}
+
+export type RestoreOptions = TaskOptions & MachineOptions & Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> & OptionsOf<typeof addBackupOptions> & {
+  /** The zones in which this machine gets HSMs. Default: all. */
+  readonly zones?: readonly string[] | undefined;
+};
+
+export function registerRestore(keyStore: Command): void {
+  defineCommand(keyStore).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const clusterId = await clusterNamed(api, name);
     const plan = await planRestore(api, clusterId, [], options);

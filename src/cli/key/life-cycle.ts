@@ -1,4 +1,5 @@
 /** `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up first. */
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -11,16 +12,17 @@ import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { KEY_HELP, parseKeyArgument } from './alias.ts';
 import type { Key } from './named-key.ts';
 
-interface Options extends TaskOptions {
-  readonly days?: number;
-  readonly yes?: boolean;
-}
+const addDeletionOptions = optionGroup((command) => command
+    .option('--days <days>', 'the waiting period, from 7 to 30', parseDays, 30)
+    .option('--yes', 'do not ask'));
+
+type Options = TaskOptions & Partial<OptionsOf<typeof addDeletionOptions>>;
 
 /** Changes the key, and returns what to print. `name` is how the user named it. */
 type Change = (api: ApiClient, key: Key, name: string, options: Options) => Promise<string>;
 
 export function registerLifeCycle(group: Command): void {
-  const add = (name: string, description: string, change: Change): Command =>
+  const add = (name: string, description: string, change: Change) =>
     addTaskOptions(group.command(name).description(description))
       .argument('<key>', KEY_HELP, parseKeyArgument)
       .action(async (given, options) => {
@@ -35,9 +37,7 @@ export function registerLifeCycle(group: Command): void {
   add('rotate', 'give a key new material; the earlier material still decrypts', rotate);
   add('disable', 'refuse every use of a key, until it is enabled', disable);
   add('enable', 'allow the use of a key again, and cancel its deletion', enable);
-  add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion)
-    .option('--days <days>', 'the waiting period, from 7 to 30', parseDays, 30)
-    .option('--yes', 'do not ask');
+  addDeletionOptions(add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion));
 }
 
 const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>

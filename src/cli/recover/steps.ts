@@ -1,4 +1,5 @@
 /** The steps of `lockholm recover` on a running server. Each needs the custodians. */
+import { optionGroup, type OptionsOf } from '../options.ts';
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
@@ -16,13 +17,14 @@ export interface Step {
 
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
 
-/** The decisions that `--yes` alone does not make. */
-export interface Decisions {
-  readonly newLog?: boolean;
-  /** The digest of the refused rows that the operator has looked at. */
-  readonly rows?: string;
-  readonly claimBucket?: boolean;
-}
+/** Adds the decisions that `--yes` alone does not make. */
+export const addDecisionOptions = optionGroup((command) => command
+    .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
+    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
+    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
+    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'));
+
+export type Decisions = OptionsOf<typeof addDecisionOptions>;
 
 /** Returns the steps that are due, in order. */
 export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {

@@ -22,7 +22,7 @@ const defineCommand = (volume: Command) => addTaskOptions(volume
     .option('--address <host:port>', 'where to reach NBD, if not where the server listens', parseAddress)
     .option('--background', 'return once the socket is ready, and keep serving it'));
 
-type Options = OptionsOf<typeof defineCommand>;
+type Options = OptionsOf<typeof defineCommand, keyof LinkOptions>;
 
 export function registerConnect(volume: Command): void {
   defineCommand(volume).action(async (id, options) => {
@@ -39,7 +39,7 @@ function parseVolumeId(text: string): string {
   );
 }
 
-function parseAddress(text: string): LinkOptions['address'] {
+function parseAddress(text: string): NonNullable<LinkOptions['address']> {
   const url = URL.parse(`nbd://${text}`);
   if (url?.port && url.host === text) return { host: withoutBrackets(url.hostname), port: Number(url.port) };
   throw new InvalidArgumentError('It takes a host and a port, such as storage.example:10809.');

@@ -1,6 +1,6 @@
 /** `add-key` and `remove-key`. */
 
-import { optionGroup } from '../options.ts';
+import { optionGroup, namesOf, type OptionsOf } from '../options.ts';
 import { type Command, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as xks from '../../base/aws/shapes/xks.ts';
@@ -18,11 +18,7 @@ import { parseName } from './names.ts';
 
 const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT'], none: [] } as const;
 
-export interface KeyOptions {
-  readonly key?: string;
-  readonly keyStore?: string;
-  readonly usage?: keyof typeof usages;
-}
+
 
 export const addKeyOptions = optionGroup((command) =>
   command
@@ -33,16 +29,20 @@ export const addKeyOptions = optionGroup((command) =>
         .conflicts('keyStore'),
     ));
 
+const addUsageOption = optionGroup((command) => command
+    .addOption(
+      new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(namesOf(usages)),
+    ));
+
+type KeyOptions = OptionsOf<typeof addKeyOptions> & OptionsOf<typeof addUsageOption>;
+
 export function registerKeys(group: Command): void {
   const add = group
     .command('add-key')
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name by which AWS knows the key', parseName)
-    .description('add a key to a proxy, or change its usage')
-    .addOption(
-      new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(Object.keys(usages)),
-    );
-  addTaskOptions(addKeyOptions(add)).action(
+    .description('add a key to a proxy, or change its usage');
+  addTaskOptions(addKeyOptions(addUsageOption(add))).action(
     async (Name, name, options) => {
       const api = await ApiClient.open(options);
       const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });

@@ -65,7 +65,8 @@ test('the printed policy has only actions of IAM that list or read settings, and
 });
 
 test("other commands load neither this one's code nor AWS's SDK", () => {
-  assert.deepEqual(parseFile('cli/custody/aws.ts').always, ['commander', 'cli/path-argument.ts']);
+  assert.deepEqual(parseFile('cli/custody/aws.ts').always, ['cli/custody/aws/options.ts']);
+  assert.deepEqual(parseFile('cli/custody/aws/options.ts').always, ['commander', 'cli/options.ts', 'cli/path-argument.ts']);
 });
 
 test('no credentials, an expired session and a wrong Region each give one sentence', async (t) => {

@@ -1,15 +1,12 @@
 /** Examines real accounts. Only this file leads to AWS's SDK. */
+import { type LiveOptions } from './options.ts';
 import { type AwsConnection, connectToAws } from '../../../custody/aws/collect/connection.ts';
 import { Recording, type SendToAws } from '../../../custody/aws/collect/recording.ts';
 import { type AccountSurvey, checkRegions, surveyAccount } from '../../../custody/aws/collect/survey.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { progressLine } from '../../progress.ts';
 
-export interface LiveOptions {
-  readonly profile?: readonly string[];
-  readonly role?: readonly string[];
-  readonly region?: readonly string[];
-}
+
 
 /** Examines one account after the other, which bounds the number of open connections. */
 export async function examineLive(

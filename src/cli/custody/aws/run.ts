@@ -1,3 +1,4 @@
+import { type AwsOptions } from './options.ts';
 import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
@@ -17,19 +18,9 @@ import { awsPage } from '../../../custody/aws/render/page.ts';
 import { levelStyles } from '../../../custody/levels.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printJson, printLines, printNotice } from '../../output.ts';
-import type { LiveOptions } from './live.ts';
 import { awsSummary } from './summary.ts';
 
-export interface AwsOptions extends LiveOptions {
-  readonly html?: string;
-  readonly csv?: string;
-  readonly json?: true;
-  readonly save?: string;
-  readonly from?: string;
-  readonly demo?: true;
-  readonly failIf?: readonly string[];
-  readonly printPolicy?: true;
-}
+
 
 const PIPE_WIDTH = 100;
 

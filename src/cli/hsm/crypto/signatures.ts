@@ -1,4 +1,5 @@
 /** `crypto sign` and `crypto verify`, which take the same options. */
+import { optionGroup, onlyIf, type OptionsOf } from '../../options.ts';
 import { hash as digestOf } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
@@ -8,20 +9,12 @@ import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { addDataOptions, readData } from '../data.ts';
 import { keyReference } from '../key/describe.ts';
-import { filterOption, findOne, hasAttribute, type KeyFilter } from '../key/key-filter.ts';
-import { addHashOption, addMgfOption, type HashOptions, hashParameters } from '../key/mechanisms.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { filterOption, findOne, hasAttribute } from '../key/key-filter.ts';
+import { addHashOption, addMgfOption, hashParameters } from '../key/mechanisms.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 
-interface Options extends LoginOptions, HashOptions {
-  readonly keyFilter: KeyFilter;
-  readonly inlineData?: string;
-  readonly dataPath?: string;
-  readonly dataType?: 'raw' | 'digest';
-  readonly saltLength?: number;
-  readonly signature?: string;
-  readonly signaturePath?: string;
-}
+
 
 const commands = [
   { name: 'ecdsa', scheme: 'ecdsa', description: 'ECDSA; a signature is r || s' },
@@ -30,32 +23,38 @@ const commands = [
   { name: 'ed25519', scheme: 'eddsa', description: 'Ed25519, of a message of up to 512 KiB' },
 ] as const;
 
+const addDigestOptions = optionGroup((command) => addHashOption(command).addOption(
+      new Option('--data-type <type>', 'whether the data are hashed already')
+        .choices(['raw', 'digest'])
+        .default('raw'),
+    ));
+
+const addPssOptions = optionGroup((command) => addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount));
+
+const addSignatureOptions = optionGroup((command) => command
+      .option('--signature <base64>', 'the signature, in base64')
+      .option('--signature-path <file>', 'the signature, in a file', parsePath));
+
+type Options = OptionsOf<typeof addCommand>;
+
 export function registerSignatures(crypto: Command): void {
   const signing = crypto.command('sign').description('sign inside an HSM, and print the signature in base64');
   const verifying = crypto.command('verify').description('verify a signature inside an HSM');
   for (const each of commands) {
     setAnswerAction(addCommand(signing, each), (options) => sign(each.scheme, options));
-    const command = addCommand(verifying, each)
-      .option('--signature <base64>', 'the signature, in base64')
-      .option('--signature-path <file>', 'the signature, in a file', parsePath);
+    const command = addSignatureOptions(addCommand(verifying, each));
     setAnswerAction(command, (options) => verify(each.scheme, options));
   }
 }
 
-function addCommand(group: Command, { name, scheme, description }: (typeof commands)[number]): Command {
+function addCommand(group: Command, { name, scheme, description }: (typeof commands)[number]) {
   const command = group
     .command(name)
     .description(description)
     .addOption(filterOption('--key-filter').makeOptionMandatory());
-  if (scheme !== 'eddsa')
-    addHashOption(command).addOption(
-      new Option('--data-type <type>', 'whether the data are hashed already')
-        .choices(['raw', 'digest'])
-        .default('raw'),
-    );
-  if (scheme === 'pss')
-    addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount);
-  return addDataOptions(addLoginOptions(command), 'the data');
+  const withHash = onlyIf(scheme !== 'eddsa', addDigestOptions)(command);
+  const withPss = onlyIf(scheme === 'pss', addPssOptions)(withHash);
+  return addDataOptions(addLoginOptions(withPss), 'the data');
 }
 
 /** Hashes the data here, so that they can have any length. */
@@ -83,7 +82,7 @@ async function sign(scheme: Scheme, options: Options): Promise<Answer> {
   });
 }
 
-async function verify(scheme: Scheme, options: Options): Promise<Answer> {
+async function verify(scheme: Scheme, options: Options & OptionsOf<typeof addSignatureOptions>): Promise<Answer> {
   const request = await requestOf(scheme, options);
   const signature = await readData('--signature', options.signature, options.signaturePath);
   await withUserSession(options, async ({ connection }) => {

@@ -1,22 +1,17 @@
-import { optionGroup } from '../../options.ts';
+import { optionGroup, namesOf, type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import { takeRandom } from '../../../base/crypto/random-pool.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
 import { print } from '../../output.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 import { attributesOption, curveNames } from './attributes.ts';
 import { describeKey, keyData, printKey } from './describe.ts';
 import { safeTemplates, storedTemplate, type TemplateOptions, templateOption } from './new-key.ts';
 
-interface Options extends LoginOptions, TemplateOptions {
-  readonly publicLabel: string;
-  readonly privateLabel: string;
-  readonly publicAttributes?: AttributeValues;
-  readonly privateAttributes?: AttributeValues;
-}
+type Options = OptionsOf<typeof addPairOptions> & TemplateOptions;
 
 const ID_SIZE = 16;
 
@@ -40,7 +35,7 @@ export function registerGenerateAsymmetricPair(key: Command): void {
     .command('ec')
     .description('generate a key pair on an elliptic curve')
     .addOption(
-      new Option('--curve <name>', 'the curve').choices(Object.keys(curveNames)).makeOptionMandatory(),
+      new Option('--curve <name>', 'the curve').choices(namesOf(curveNames)).makeOptionMandatory(),
     )
     .addOption(templateOption('derive'));
   setAnswerAction(addPairOptions(ec), (options) =>

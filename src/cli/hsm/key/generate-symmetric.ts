@@ -1,15 +1,14 @@
+import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../answer.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 import { describeKey, keyAnswer } from './describe.ts';
-import { addNewKeyOptions, type NewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
+import { addNewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
 
-interface Options extends LoginOptions, NewKeyOptions {
-  readonly keyLengthBytes: number;
-}
+
 
 const DEFAULT_LENGTH = 32;
 const kinds = [
@@ -22,16 +21,19 @@ const kinds = [
   },
 ] as const;
 
-export function registerGenerateSymmetric(key: Command): void {
-  const group = key.command('generate-symmetric').description('generate a secret key inside the HSMs');
-  for (const { name, mechanism, what, lengths } of kinds) {
-    const command = group
+const defineCommand = (group: Command, { name, what, lengths }: (typeof kinds)[number]) => addLoginOptions(addNewKeyOptions(group
       .command(name)
       .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
-      .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH);
-    setAnswerAction(addLoginOptions(addNewKeyOptions(command)), (options) =>
+      .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH)));
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerGenerateSymmetric(key: Command): void {
+  const group = key.command('generate-symmetric').description('generate a secret key inside the HSMs');
+  for (const kind of kinds) {
+    setAnswerAction(defineCommand(group, kind), (options) =>
       withUserSession(options, async ({ connection }) =>
-        keyAnswer(await describeKey(connection, await generate(connection, mechanism, options))),
+        keyAnswer(await describeKey(connection, await generate(connection, kind.mechanism, options))),
       ),
     );
   }

@@ -1,4 +1,5 @@
 /** Wraps a key of the HSMs for KMS, and imports it there. */
+import { type ExportOptions } from './export-options.ts';
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { KeySpec, KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -10,17 +11,14 @@ import { importMaterial, importParameters, requireAuthenticServer, WRAPPING } fr
 import { createNamedKey, type Key } from '../../key/named-key.ts';
 import { callOperator } from '../../operator-client.ts';
 import { printNotice } from '../../output.ts';
-import { finishTask, showStep, type TaskOptions } from '../../task.ts';
+import { finishTask, showStep } from '../../task.ts';
 import { readState, statePath, writeState } from '../../user-state.ts';
 import { localClusters } from '../cluster-profile.ts';
-import { type HsmSession, type LoginOptions, withUserSession } from '../login.ts';
+import { type HsmSession, withUserSession } from '../login.ts';
 import { type KeyInfo, keyReference } from './describe.ts';
-import { findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
+import { findOne, hasAttribute } from './key-filter.ts';
 
-export interface ExportOptions extends LoginOptions, TaskOptions {
-  readonly filter: KeyFilter;
-  readonly keyUsage?: KeyUsageType;
-}
+
 
 /** Bytes are in base64, and `validTo` is the token's expiry in ms since the epoch. */
 interface WrappedKey {

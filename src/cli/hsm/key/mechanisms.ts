@@ -1,22 +1,20 @@
 /** Mechanisms and their parameters, named as in cloudhsm-cli. */
-import { optionGroup, type OptionsOf } from '../../options.ts';
+import { optionGroup, type OptionsOf, namesOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import { type Hash, hashes, type Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
 
 
 
-const hashNames = Object.keys(hashes) as Hash[];
-
 export const addHashOption = optionGroup((command) =>
   command.addOption(
-    new Option('--hash-function <hash>', 'the hash').choices(hashNames).default('sha256'),
+    new Option('--hash-function <hash>', 'the hash').choices(namesOf(hashes)).default('sha256'),
   ));
 
 export const addMgfOption = optionGroup((command) =>
   command.addOption(
     new Option('--mgf <function>', 'the mask generation function (default: MGF1 with the same hash)').choices(
-      hashNames.map((hash) => `mgf1-${hash}` as const),
+      namesOf(hashes).map((hash) => `mgf1-${hash}` as const),
     ),
   ));
 

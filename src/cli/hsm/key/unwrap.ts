@@ -1,3 +1,4 @@
+import { namesOf, optionGroup, type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { type Mechanism, wrapMechanismsByName } from '../../../keys/hsm/protocol/mechanisms.ts';
@@ -7,26 +8,13 @@ import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addDataOptions, readData } from '../data.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { describeKey, keyAnswer } from './describe.ts';
-import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
-import { type HashOptions, registerWrappings } from './mechanisms.ts';
-import {
-  addNewKeyOptions,
-  type NewKeyOptions,
-  newKeyFields,
-  newKeyTemplate,
-  templateOption,
-} from './new-key.ts';
+import { filterOption, findOne, hasAttribute } from './key-filter.ts';
+import { registerWrappings } from './mechanisms.ts';
+import { addNewKeyOptions, newKeyFields, newKeyTemplate, templateOption } from './new-key.ts';
 
-interface Options extends LoginOptions, NewKeyOptions, HashOptions {
-  readonly filter?: KeyFilter;
-  readonly wrappingFilter?: KeyFilter;
-  readonly path?: string;
-  readonly dataPath?: string;
-  readonly inlineData?: string;
-  readonly keyTypeClass: keyof typeof typeClasses;
-}
+
 
 const typeClasses = {
   aes: { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES },
@@ -36,23 +24,26 @@ const typeClasses = {
   'ed25519-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC_EDWARDS },
 } as const;
 
-export function registerUnwrap(key: Command): void {
-  const group = key
-    .command('unwrap')
-    .description('import a wrapped key; it is recorded as having existed outside the HSMs');
-  registerWrappings(group, (command, mechanismOf) => {
-    command
+const addUnwrapOptions = optionGroup((command) => { const withOwn =     command
       .addOption(filterOption('--filter', 'the key that unwraps it'))
       .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
       .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
       .addOption(
         new Option('--key-type-class <type>', 'what was wrapped')
-          .choices(Object.keys(typeClasses))
+          .choices(namesOf(typeClasses))
           .default('aes'),
       )
-      .addOption(templateOption('derive'));
+      .addOption(templateOption('derive')); return addDataOptions(addLoginOptions(addNewKeyOptions(withOwn)), 'the wrapped key'); });
+
+type Options = OptionsOf<typeof addUnwrapOptions>;
+
+export function registerUnwrap(key: Command): void {
+  const group = key
+    .command('unwrap')
+    .description('import a wrapped key; it is recorded as having existed outside the HSMs');
+  registerWrappings(group, (command, mechanismOf) => {
     setAnswerAction(
-      addDataOptions(addLoginOptions(addNewKeyOptions(command)), 'the wrapped key'),
+      addUnwrapOptions(command),
       async (options) => {
         const filter = options.filter ?? options.wrappingFilter;
         if (filter === undefined)

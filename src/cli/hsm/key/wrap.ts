@@ -1,36 +1,36 @@
+import { optionGroup, type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { printNotice, quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { writeNewFile } from '../files.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { receiptPathFor } from '../receipt/file.ts';
 import { keyReference } from './describe.ts';
 import { exportWarning } from './export-warning.ts';
-import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
-import { type HashOptions, registerWrappings } from './mechanisms.ts';
+import { filterOption, findOne, hasAttribute } from './key-filter.ts';
+import { registerWrappings } from './mechanisms.ts';
 
-interface Options extends LoginOptions, HashOptions {
-  readonly payloadFilter: KeyFilter;
-  readonly wrappingFilter: KeyFilter;
-  readonly path?: string;
-}
 
-export function registerWrap(key: Command): void {
-  const group = key
-    .command('wrap')
-    .description('export an extractable key, wrapped, with a receipt that the HSM signs');
-  registerWrappings(group, (command, mechanismOf) => {
-    command
+
+const addWrapOptions = optionGroup((command) => addLoginOptions(    command
       .addOption(filterOption('--payload-filter', 'the key to wrap').makeOptionMandatory())
       .addOption(filterOption('--wrapping-filter', 'the key to wrap it under').makeOptionMandatory())
       .option(
         '--path <file>',
         'a new file for the wrapped key; the receipt goes into FILE.receipt (default: print it in base64)',
         parsePath,
-      );
-    setAnswerAction(addLoginOptions(command), (options) => {
+      )));
+
+type Options = OptionsOf<typeof addWrapOptions>;
+
+export function registerWrap(key: Command): void {
+  const group = key
+    .command('wrap')
+    .description('export an extractable key, wrapped, with a receipt that the HSM signs');
+  registerWrappings(group, (command, mechanismOf) => {
+    setAnswerAction(addWrapOptions(command), (options) => {
       printNotice(exportWarning());
       const run = () => wrap(options, mechanismOf(options));
       return options.path === undefined

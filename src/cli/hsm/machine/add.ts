@@ -1,5 +1,6 @@
 /** `lockholm hsm host --profile`: adds this machine to an account at each start, so that a new address or key follows. */
 
+import { type AddOptions } from './options.ts';
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -11,20 +12,13 @@ import { addressText } from '../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
 import type { RunningHost } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient, ApiFailure } from '../../api-client.ts';
-import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
 import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import { ignoreError } from '../../task.ts';
 
-export interface AddOptions extends ProfileOptions {
-  readonly listen?: string;
-  readonly address?: string;
-  readonly zones?: string;
-  readonly provider?: string;
-  readonly providerLaw?: string;
-}
+
 
 /** The steps of `--restore` around the addition of the machine. */
 export interface Replacement {

@@ -1,5 +1,6 @@
 /** Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice. */
 
+import { type AddOptions, type RecoveryOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,12 +15,7 @@ import {
   readRecoveryKey,
 } from '../recovery-key.ts';
 
-export interface BackupOptions {
-  readonly profile?: string;
-  readonly recoveryKey?: string;
-  readonly backupFolder?: string;
-  readonly backupToServer?: boolean;
-}
+export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 
 /**
  * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put the secrets

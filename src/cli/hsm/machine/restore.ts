@@ -1,4 +1,5 @@
 /** `lockholm hsm host --restore`: this machine takes the place of a lost one, with all of its clusters. */
+import { type AddOptions, type RecoveryOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -25,14 +26,8 @@ import { secretsFolderOf } from '../../key-store/secrets.ts';
 import { showStep } from '../../task.ts';
 import { createPrivateFolder } from '../../user-state.ts';
 import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
-import type { AddOptions } from './add.ts';
 
-export interface MachineRestoreOptions extends AddOptions {
-  readonly restore: string;
-  readonly from?: string;
-  readonly backupFolder?: string;
-  readonly yes?: boolean;
-}
+export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
 
 /** The server notices within this time that a machine has lost its power. */
 const SILENCE_MS = 30_000;

@@ -1,0 +1,46 @@
+/** The options of `lockholm custody aws`. */
+import { optionGroup, type OptionsOf } from '../../options.ts';
+import { Option } from 'commander';
+import { parsePath } from '../../path-argument.ts';
+
+const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
+const LIVE = ['profile', 'role', 'region'];
+
+export const addAwsOptions = optionGroup((command) => command
+    .option('--profile <name>', "a profile of AWS's configuration; repeat it for several accounts", repeat)
+    .option(
+      '--role <arn>',
+      'examine the account of this role, assumed with the profile; may be repeated',
+      repeat,
+    )
+    .option('--region <name>', 'examine only this Region, not all enabled ones; may be repeated', repeat)
+    .option('--html <file>', 'write the report as a self-contained HTML page', parsePath)
+    .option('--csv <file>', 'write a row for each resource and key', parsePath)
+    .option('--json', 'print the whole report as JSON')
+    .option('--save <file>', 'write what was kept of the answers, for --from', parsePath)
+    .addOption(
+      new Option('--from <file>', 'judge a saved file, without credentials')
+        .argParser(parsePath)
+        .conflicts([...LIVE, 'save']),
+    )
+    .addOption(new Option('--demo', 'show the report of a made-up account').conflicts([...LIVE, 'from']))
+    .option(
+      '--fail-if <condition>',
+      'exit with 3 only for this level (for-ever, for-now) or kind of finding (cheap-way, imported, unencrypted, public, other-accounts, key-at-risk), and with 4 if it cannot be excluded; may be repeated',
+      repeat,
+    )
+    .addOption(
+      new Option('--print-policy', 'print the least IAM policy that this command needs').conflicts([
+        'html',
+        'csv',
+        'save',
+        'from',
+        'demo',
+        'failIf',
+      ]),
+    ));
+
+export type AwsOptions = OptionsOf<typeof addAwsOptions>;
+
+/** The options that choose the accounts and Regions to read. */
+export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'region'>;

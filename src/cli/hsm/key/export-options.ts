@@ -1,0 +1,18 @@
+/** The options of `lockholm hsm key export-to-kms`. */
+import { optionGroup, type OptionsOf } from '../../options.ts';
+import { Option } from 'commander';
+import { addProfileOptions } from '../../api-profile.ts';
+import { addLoginOptions } from '../login.ts';
+import { FILTER, parseFilter } from './key-filter.ts';
+
+export const addExportOptions = optionGroup((command) => addProfileOptions(addLoginOptions(command
+    .requiredOption('--filter <filter>', `the key to export: ${FILTER}`, parseFilter)
+    .addOption(
+      new Option(
+        '--key-usage <usage>',
+        'the usage of a key pair in KMS (default: SIGN_VERIFY if it may sign)',
+      ).choices(['SIGN_VERIFY', 'ENCRYPT_DECRYPT', 'KEY_AGREEMENT']),
+    )
+    .option('--yes', 'export it without being asked'))));
+
+export type ExportOptions = OptionsOf<typeof addExportOptions>;
