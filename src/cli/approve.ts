@@ -10,8 +10,6 @@ import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { runSigned } from './run.ts';
 
-
-
 export function registerApprove(program: Command): void {
   const command = program
     .command('approve')

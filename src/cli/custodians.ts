@@ -7,8 +7,6 @@ import { Failure } from './failure.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 
-
-
 export function registerCustodians(program: Command): void {
   const custodians = program
     .command('custodians')
@@ -24,8 +22,8 @@ export function registerCustodians(program: Command): void {
   putRules(requesting('init', 'request the first rules, which everyone in them must sign'), true);
   registerShow(custodians);
   putRules(requesting('change', 'request new rules'), false);
-  requesting('settings', 'request the changed settings that the server holds back').action(
-    (options) => requireRequest(options.data, 'ApproveSettings', {}, options),
+  requesting('settings', 'request the changed settings that the server holds back').action((options) =>
+    requireRequest(options.data, 'ApproveSettings', {}, options),
   );
 }
 

@@ -1,10 +1,15 @@
-import { type AddOptions, addRecoveryOptions, addRegistrationOptions, type RecoveryOptions } from './hsm/machine/options.ts';
-import { type Command } from 'commander';
+import type { Command } from 'commander';
 import type { BackupTarget } from '../keys/hsm-host/backup-target.ts';
 import type { HostFolder, ServedHsms } from '../server/supervisor/served-hsms.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { planMachine } from './hsm/machine/add.ts';
 import { backupTargetText, chooseBackupTarget } from './hsm/machine/backup-target.ts';
+import {
+  type AddOptions,
+  addRecoveryOptions,
+  addRegistrationOptions,
+  type RecoveryOptions,
+} from './hsm/machine/options.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
@@ -57,8 +62,6 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
     process.exitCode = exitCode;
   });
 }
-
-
 
 async function planReplacement(options: Options, folder: HostFolder) {
   const { restore, from, profile } = options;

@@ -1,10 +1,11 @@
 /** Builds the command line: parsing, the data folder, errors and exit codes. */
-import { optionGroup, setElsewhere, type OptionsOf } from './options.ts';
+
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { Command, CommanderError, Help, type CommandUnknownOpts } from 'commander';
+import { Command, CommanderError, type CommandUnknownOpts, Help } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
 import { findInstalledFile } from './init/layout.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from './options.ts';
 import { findSettingsFile } from './settings-file.ts';
 
 /** Flags as given on the command line, by option's name. */
@@ -96,10 +97,13 @@ export const withDataFolder = setElsewhere<{ data: string }>();
 
 /** Adds the options that locate the server, and `--json`. */
 export const addServerOptions = optionGroup((command) =>
-  withDataFolder(command
-    .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
-    .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .option('--json', 'print JSON')));
+  withDataFolder(
+    command
+      .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
+      .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+      .option('--json', 'print JSON'),
+  ),
+);
 
 export type ServerOptions = OptionsOf<typeof addServerOptions>;
 

@@ -1,14 +1,13 @@
 /** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
-import { withDataFolder } from './program.ts';
+
 import type { Command } from 'commander';
 import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';
 import { withRequestOptions } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
+import { withDataFolder } from './program.ts';
 import { findHoldStep } from './recover/holds.ts';
-import { findSteps, type Step, addDecisionOptions } from './recover/steps.ts';
-
-
+import { addDecisionOptions, findSteps, type Step } from './recover/steps.ts';
 
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program

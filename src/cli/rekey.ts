@@ -1,6 +1,5 @@
 /** `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
 
-import { type OptionsOf } from './options.ts';
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../base/aws/shapes/kms.ts';
 import type { BackupDescription } from '../server/backup/operations/describe-backup.ts';
@@ -11,6 +10,7 @@ import { withTarget } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
 import { callOperator } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { printJson, printLines, quoteForShell } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine } from './progress.ts';
@@ -18,27 +18,30 @@ import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
 import { countUploads, documentOf, listVersions, type Scope } from './rekey/objects.ts';
 import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
 
-
-
 const CONCURRENT_COPIES = 8;
 /** The run stops after this many, because the cause is then unlikely to be a single object. */
 const MAX_PROBLEMS = 1000;
 /** The most that CopyObject and UploadPartCopy accept. */
 const PART_SIZE = 5 * 1024 ** 3;
 
-const defineCommand = (program: Command) => addProfileOptions(addServerOptions(program
-    .command('rekey')
-    .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
-    .description('re-encrypt objects under another key; if interrupted, run it again')
-    .requiredOption('--key <key>', KEY_HELP, parseKeyArgument)
-    .option(
-      '--also-before <time>',
-      'include objects under that key that were written before this time',
-      parseTime,
-    )
-    .option('--exact', 'only the object with this name, not all with this prefix')
-    .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
-    .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.')));
+const defineCommand = (program: Command) =>
+  addProfileOptions(
+    addServerOptions(
+      program
+        .command('rekey')
+        .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
+        .description('re-encrypt objects under another key; if interrupted, run it again')
+        .requiredOption('--key <key>', KEY_HELP, parseKeyArgument)
+        .option(
+          '--also-before <time>',
+          'include objects under that key that were written before this time',
+          parseTime,
+        )
+        .option('--exact', 'only the object with this name, not all with this prefix')
+        .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
+        .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.'),
+    ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

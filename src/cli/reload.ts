@@ -7,8 +7,6 @@ import { print, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { findSettingsFile, isSameFile } from './settings-file.ts';
 
-
-
 export function registerReload(program: Command): void {
   const command = program
     .command('reload')

@@ -1,7 +1,10 @@
-import { type OptionsOf } from './options.ts';
 import { type Command, Option } from 'commander';
 import { isoTime } from '../base/aws/operator-shapes.ts';
-import { type ApprovedAction, isReviewOverdue, needsReview } from '../server/platform/service/custodians/actions.ts';
+import {
+  type ApprovedAction,
+  isReviewOverdue,
+  needsReview,
+} from '../server/platform/service/custodians/actions.ts';
 import type { SignedFile } from '../verify/approvals/documents.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';
@@ -9,26 +12,28 @@ import { fetchCustodians } from './custodians/show.ts';
 import { signFile } from './custodians/sign.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { print, printJson, printNotice, printTable } from './output.ts';
 import { addServerOptions } from './program.ts';
 
-
-
-const defineCommand = (program: Command) => addServerOptions(program
-    .command('review')
-    .description('list the approved actions that await review, show one, or sign a finding on it')
-    .argument('[action]', 'its id')
-    .option('--all', 'list reviewed actions too')
-    .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
-    .option('--note <text>', 'what you checked; the affected tenants read it')
-    .option('--key <file>', 'sign the finding with this SSH key, and record it')
-    .addOption(
-      new Option(
-        '--finding <file>',
-        'write it to this file, or - for stdout, to sign it elsewhere',
-      ).conflicts('key'),
-    )
-    .option('--yes', 'do not ask'));
+const defineCommand = (program: Command) =>
+  addServerOptions(
+    program
+      .command('review')
+      .description('list the approved actions that await review, show one, or sign a finding on it')
+      .argument('[action]', 'its id')
+      .option('--all', 'list reviewed actions too')
+      .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
+      .option('--note <text>', 'what you checked; the affected tenants read it')
+      .option('--key <file>', 'sign the finding with this SSH key, and record it')
+      .addOption(
+        new Option(
+          '--finding <file>',
+          'write it to this file, or - for stdout, to sign it elsewhere',
+        ).conflicts('key'),
+      )
+      .option('--yes', 'do not ask'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

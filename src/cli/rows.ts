@@ -4,8 +4,6 @@ import { callOperator } from './operator-client.ts';
 import { print, printJson, printTable } from './output.ts';
 import { addServerOptions, type ServerOptions } from './program.ts';
 
-
-
 const RESTART = 'Restart the server, or every node.';
 
 export function registerRows(program: Command): void {

@@ -1,4 +1,3 @@
-import { type OptionsOf } from './options.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../base/clock.ts';
 import { lockholmVersion } from '../base/files/version.ts';
@@ -9,17 +8,19 @@ import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator, OperatorFailure, unreadyReason } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { readableSize } from './progress.ts';
 import { sealAdvice } from './seal/show.ts';
 
-
-
-const defineCommand = (program: Command) => addServerOptions(program
-    .command('status')
-    .description('show the status of a server, and what its operator has to do')
-    .option('--check', 'show only the problems, and exit with 1 if there are any'));
+const defineCommand = (program: Command) =>
+  addServerOptions(
+    program
+      .command('status')
+      .description('show the status of a server, and what its operator has to do')
+      .option('--check', 'show only the problems, and exit with 1 if there are any'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,5 +1,5 @@
 /** Shared parts of the commands that perform a whole task through the public APIs (docs/internals/decisions/task-commands.md). */
-import { optionGroup } from './options.ts';
+
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -9,11 +9,10 @@ import { lockFile } from '../base/files/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
+import { optionGroup } from './options.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { addServerOptions, type ServerOptions } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
-
-
 
 export const addTaskOptions = optionGroup((command) => addProfileOptions(addServerOptions(command)));
 

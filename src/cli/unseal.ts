@@ -10,7 +10,7 @@ import { callOperator } from './operator-client.ts';
 import { print, printJson } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
-import { describeSeal,  slotText } from './seal/show.ts';
+import { describeSeal, slotText } from './seal/show.ts';
 
 const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';
 

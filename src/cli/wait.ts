@@ -1,4 +1,3 @@
-import { type OptionsOf } from './options.ts';
 import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { resolve as resolvePath } from 'node:path';
@@ -16,12 +15,11 @@ import {
 } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
 const POLL_MS = 50;
-
-
 
 interface ListenSettings {
   readonly listen: { readonly host: string; readonly port: number };
@@ -29,11 +27,16 @@ interface ListenSettings {
   readonly tlsCert: string | null;
 }
 
-const defineCommand = (program: Command) => addProfileOptions(addServerOptions(program
-    .command('wait')
-    .description('wait until a server is ready, for scripts')
-    .addOption(new Option('--endpoint <url>').hideHelp())
-    .option('--timeout <seconds>', 'fail if the server is not ready by then', '60')));
+const defineCommand = (program: Command) =>
+  addProfileOptions(
+    addServerOptions(
+      program
+        .command('wait')
+        .description('wait until a server is ready, for scripts')
+        .addOption(new Option('--endpoint <url>').hideHelp())
+        .option('--timeout <seconds>', 'fail if the server is not ready by then', '60'),
+    ),
+  );
 
 /** `--endpoint` is the former name of `--endpoint-url`. */
 type Options = ProfileOptions & Omit<OptionsOf<typeof defineCommand>, keyof ProfileOptions>;

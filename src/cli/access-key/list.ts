@@ -3,8 +3,6 @@ import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')

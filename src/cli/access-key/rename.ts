@@ -3,8 +3,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerRename(accessKey: Command): void {
   const command = accessKey
     .command('rename')

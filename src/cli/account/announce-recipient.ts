@@ -10,8 +10,7 @@ export function registerAnnounceRecipient(account: Command): void {
     .description('request a new age recipient for an account that lost its keys; it applies after seven days')
     .argument('<account>', ACCOUNT_HELP)
     .argument('<recipient>', 'age1...', parseRecipient);
-  addServerOptions(withRequestOptions(command)).action(
-    (AccountId, Recipient, options) =>
-      requireRequest(options.data, 'AnnounceRootRecipient', { AccountId, Recipient }, options),
+  addServerOptions(withRequestOptions(command)).action((AccountId, Recipient, options) =>
+    requireRequest(options.data, 'AnnounceRootRecipient', { AccountId, Recipient }, options),
   );
 }

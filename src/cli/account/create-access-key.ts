@@ -8,8 +8,6 @@ import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions } from './key-options.ts';
 
-
-
 export function registerCreateAccessKey(account: Command): void {
   const command = account
     .command('create-access-key')

@@ -8,8 +8,6 @@ import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions, parseRecipient } from './key-options.ts';
 
-
-
 export function registerCreate(account: Command): void {
   const command = account
     .command('create')

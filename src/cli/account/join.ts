@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import { writeFile } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -12,6 +11,7 @@ import { type JoinFile, joinFileSchema, onlyCertificates } from '../../server/op
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { readText } from '../custodians/files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printFacts, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { requireProfileName } from '../profile-file.ts';
@@ -19,9 +19,8 @@ import { createPrivateFolder, statePath } from '../user-state.ts';
 import { saveProfiles } from './join-profiles.ts';
 import { parseEndpoint } from './key-options.ts';
 
-
-
-const defineCommand = (account: Command) => account
+const defineCommand = (account: Command) =>
+  account
     .command('join')
     .description('as a tenant: turn the file from the operator into a profile for aws and lockholm')
     .argument('[file]', 'the file, or - for standard input', parsePath)
@@ -40,12 +39,11 @@ const defineCommand = (account: Command) => account
 type Options = OptionsOf<typeof defineCommand>;
 
 export function registerJoin(account: Command): void {
-  defineCommand(account)
-    .action((path, options) => {
-      if ((path === undefined) !== (options.newKey === true))
-        throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
-      return path === undefined ? showRecipient() : join(path, options);
-    });
+  defineCommand(account).action((path, options) => {
+    if ((path === undefined) !== (options.newKey === true))
+      throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
+    return path === undefined ? showRecipient() : join(path, options);
+  });
 }
 
 const identityPath = (): string => statePath('account-key.txt');

@@ -3,8 +3,6 @@ import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerList(account: Command): void {
   const command = account.command('list').description('list all accounts');
   addServerOptions(command).action(async ({ data, json }) => {

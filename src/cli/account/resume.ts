@@ -13,30 +13,26 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerResume(account: Command): void {
   const command = account
     .command('resume')
     .argument('<account>', ACCOUNT_HELP)
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
-  addServerOptions(withRequestOptions(command)).action(
-    async (AccountId, { data, json, yes, ...options }) => {
-      const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
-      const show = json || options.request ? printNotice : print;
-      show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
-      for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
-      if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
-      for (const line of facts.Overdue) show(`  ${line}`);
-      if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
-      if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
-        throw new Failure('The account stays suspended.');
-      await callOperator(data, 'ResumeAccount', { AccountId });
-      if (json) printJson(facts);
-      else print(`Account ${AccountId} is resumed.`);
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
+    const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+    const show = json || options.request ? printNotice : print;
+    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
+    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
+    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
+    for (const line of facts.Overdue) show(`  ${line}`);
+    if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
+    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+      throw new Failure('The account stays suspended.');
+    await callOperator(data, 'ResumeAccount', { AccountId });
+    if (json) printJson(facts);
+    else print(`Account ${AccountId} is resumed.`);
+  });
 }
 
 async function* laterCalls(

@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -7,19 +6,23 @@ import { syncFile } from '../../base/files/durable-file.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { failCheck } from './trust.ts';
 
-
-
-const defineCommand = (audit: Command) => addServerOptions(addProfileOptions(audit
-    .command('export')
-    .argument('<file>', 'the file to create')
-    .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
-    .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
-    .option('--new', 'leave out the entries that the last check covered')));
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('export')
+        .argument('<file>', 'the file to create')
+        .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
+        .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
+        .option('--new', 'leave out the entries that the last check covered'),
+    ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

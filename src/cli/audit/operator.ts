@@ -12,28 +12,26 @@ export function registerOperator(audit: Command): void {
     .description(
       "as a tenant, show the custodians' rules, the approved actions on your account, and legal orders",
     );
-  addServerOptions(addProfileOptions(command)).action(
-    async (options) => {
-      const client = await ApiClient.open(options);
-      const Rules = JSON.parse((await client.call(model, 'GetCustodianRules', {})).Rules ?? 'null');
-      const Actions = (await allPages((input) => client.call(model, 'ListOperatorActions', input))).flatMap(
-        (page) => page.Actions,
-      );
-      const Orders = (await allPages((input) => client.call(model, 'ListOrders', input))).flatMap(
-        (page) => page.Orders,
-      );
-      if (options.json) return printJson({ Rules, Actions, Orders });
-      printLines([
-        ...(Rules === null
-          ? ['This server has no custodians: its staff need no approvals.']
-          : rulesInWords(Rules)),
-        ...Actions.flatMap(actionLines),
-        ...(Orders.length === 0
-          ? ['', 'You have had no notice of a legal order.']
-          : Orders.flatMap(orderLines)),
-      ]);
-    },
-  );
+  addServerOptions(addProfileOptions(command)).action(async (options) => {
+    const client = await ApiClient.open(options);
+    const Rules = JSON.parse((await client.call(model, 'GetCustodianRules', {})).Rules ?? 'null');
+    const Actions = (await allPages((input) => client.call(model, 'ListOperatorActions', input))).flatMap(
+      (page) => page.Actions,
+    );
+    const Orders = (await allPages((input) => client.call(model, 'ListOrders', input))).flatMap(
+      (page) => page.Orders,
+    );
+    if (options.json) return printJson({ Rules, Actions, Orders });
+    printLines([
+      ...(Rules === null
+        ? ['This server has no custodians: its staff need no approvals.']
+        : rulesInWords(Rules)),
+      ...Actions.flatMap(actionLines),
+      ...(Orders.length === 0
+        ? ['', 'You have had no notice of a legal order.']
+        : Orders.flatMap(orderLines)),
+    ]);
+  });
 }
 
 async function allPages<Page extends Pick<model.ListOrdersResponse, 'NextToken'>>(

@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -24,13 +23,12 @@ import { JournalFiles } from '../../server/platform/audit/journal/read-files.ts'
 import { lockholmEvent } from '../../server/platform/audit/lockholm-event.ts';
 import { OPERATOR_ACCOUNT } from '../../server/platform/service/operator/operation.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 import { readJournal } from './journal.ts';
 import { openStoredLog } from './stored-log.ts';
-
-
 
 /** The entries of a segment. `end` is the first index of the next. */
 interface Span {
@@ -38,12 +36,18 @@ interface Span {
   readonly end: number;
 }
 
-const defineCommand = (audit: Command) => addServerOptions(audit
-    .command('repair')
-    .argument('[files...]', 'the damaged files; by default all segments are read')
-    .description('keep what is intact in damaged files of the audit log; the server must be stopped')
-    .option('--from <folder>', 'take damaged entries from this data folder, into which a backup was restored')
-    .option('--yes', 'replace the entries that cannot be recovered with placeholders'));
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    audit
+      .command('repair')
+      .argument('[files...]', 'the damaged files; by default all segments are read')
+      .description('keep what is intact in damaged files of the audit log; the server must be stopped')
+      .option(
+        '--from <folder>',
+        'take damaged entries from this data folder, into which a backup was restored',
+      )
+      .option('--yes', 'replace the entries that cannot be recovered with placeholders'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

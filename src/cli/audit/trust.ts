@@ -1,14 +1,13 @@
 /** The keys that a user trusts when verifying a log or a report. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { TlogError } from '../../base/tlog/merkle.ts';
 import type { VerifierKey } from '../../base/tlog/note.ts';
 import { Failure } from '../failure.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 
 export const UNPINNED =
   'This key came with the evidence. Compare it with the server’s, or give it with --key.';
-
-
 
 export interface Trust {
   readonly key: VerifierKey | undefined;
@@ -25,7 +24,8 @@ export const addTrustOptions = optionGroup((command) =>
       '--witness <key>',
       'require the cosignature of the witness with this verifier key; may be repeated',
       (value: string, before: readonly string[] = []) => [...before, value],
-    ));
+    ),
+);
 
 export type TrustOptions = OptionsOf<typeof addTrustOptions>;
 

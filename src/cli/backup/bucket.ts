@@ -1,12 +1,13 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
-import { optionGroup, type OptionsOf, setElsewhere } from '../options.ts';
-import { type Command, type CommandUnknownOpts } from 'commander';
+
+import type { Command, CommandUnknownOpts } from 'commander';
 import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../server/platform/bucket/settings.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
@@ -42,17 +43,20 @@ export const addBucketOptions = optionGroup((command, settings: BackupSettings) 
   addFlags(command, settings, BUCKET_FLAGS).option(
     '--config <file>',
     'the server’s settings file (LOCKHOLM_CONFIG)',
-  ));
+  ),
+);
 
 export const addSealOptions = optionGroup((command, settings: BackupSettings) =>
-  addShareOption(setElsewhere<{ seal?: string }>()(addFlags(command, settings, SEAL_FLAGS))));
+  addShareOption(setElsewhere<{ seal?: string }>()(addFlags(command, settings, SEAL_FLAGS))),
+);
 
 export const addShareOption = optionGroup((command) =>
   command.option(
     '--share <file>',
     'for a seal with a quorum, once per custodian: a decrypted share, or a key from age-keygen',
     (file: string, files: readonly string[] = []) => [...files, file],
-  ));
+  ),
+);
 
 /** Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder. */
 export const settingFlags = (command: CommandUnknownOpts): Flags =>
@@ -71,8 +75,11 @@ export function repeatedFlags(command: CommandUnknownOpts): string {
     .join('');
 }
 
-export const openClient = (url: string, command: CommandUnknownOpts, settings: BackupSettings): BucketClient =>
-  new BucketClient(settings.bucket(settingFlags(command), url));
+export const openClient = (
+  url: string,
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+): BucketClient => new BucketClient(settings.bucket(settingFlags(command), url));
 
 /** Returns a function that reads the files of `--share`. */
 export const givenShares =
@@ -86,7 +93,10 @@ export const givenShares =
     return shares;
   };
 
-export async function openCipher(command: CommandUnknownOpts, settings: BackupSettings): Promise<RepositoryCipher> {
+export async function openCipher(
+  command: CommandUnknownOpts,
+  settings: BackupSettings,
+): Promise<RepositoryCipher> {
   return new RepositoryCipher(await settings.key(settingFlags(command), givenShares(command)));
 }
 

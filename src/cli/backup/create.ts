@@ -9,8 +9,6 @@ import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
-
-
 const POLL_MS = 250;
 const POLL_MOST_MS = 5_000;
 

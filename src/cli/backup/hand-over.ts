@@ -1,34 +1,33 @@
-import { type OptionsOf } from '../options.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
-
-
 
 const POLL_MS = 250;
 /** The server reports its own time limit, so the command waits a little longer. */
 const EXTRA_MS = 10_000;
 
-const defineCommand = (backup: Command) => addServerOptions(backup
-    .command('hand-over')
-    .description(
-      'before a move: make all nodes refuse calls, and end the repository with a point that lacks nothing',
-    )
-    .option('--timeout <seconds>', 'fail, and serve again, if the backup takes longer', parseSeconds, 3600)
-    .option('--cancel', 'serve again, unless a successor was promoted')
-    .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.'));
+const defineCommand = (backup: Command) =>
+  addServerOptions(
+    backup
+      .command('hand-over')
+      .description(
+        'before a move: make all nodes refuse calls, and end the repository with a point that lacks nothing',
+      )
+      .option('--timeout <seconds>', 'fail, and serve again, if the backup takes longer', parseSeconds, 3600)
+      .option('--cancel', 'serve again, unless a successor was promoted')
+      .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 
 export function registerHandOver(backup: Command): void {
-  defineCommand(backup).action((options) =>
-    options.cancel ? cancel(options) : handOver(options),
-  );
+  defineCommand(backup).action((options) => (options.cancel ? cancel(options) : handOver(options)));
 }
 
 async function handOver(options: Options): Promise<void> {

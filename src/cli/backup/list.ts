@@ -4,8 +4,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerList(backup: Command): void {
   const command = backup.command('list').description('list the backups that the server made, oldest first');
   addServerOptions(command).action(async ({ data, json }) => {

@@ -1,5 +1,5 @@
 /** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { messageOf } from '../../base/errors.ts';
@@ -10,10 +10,9 @@ import {
   parseEndpoint,
 } from '../../server/platform/bucket/settings.ts';
 import { Failure } from '../failure.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-
-
 
 function requireBucketUrl(given: string): string {
   if (!isBucketUrl(given)) throw new InvalidArgumentError('Give s3://BUCKET/PREFIX.');
@@ -30,7 +29,8 @@ export const addObjectOptions = optionGroup((command) =>
     .option('--objects-endpoint <url>', 'the address of that bucket’s store')
     .option('--objects-region <name>', 'its Region (default: us-east-1)')
     .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
-    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath));
+    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath),
+);
 
 export type ObjectOptions = OptionsOf<typeof addObjectOptions>;
 

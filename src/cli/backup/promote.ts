@@ -8,8 +8,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerPromote(backup: Command): void {
   const command = backup
     .command('promote')

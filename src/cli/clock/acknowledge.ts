@@ -5,8 +5,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 /** The jobs that this resumes destroy keys, so a person has to confirm the time. */
 export function registerAcknowledge(clock: Command): void {
   const command = clock

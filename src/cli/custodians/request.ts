@@ -1,16 +1,14 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
-import { optionGroup, type OptionsOf } from '../options.ts';
 import { unpadded } from '../../base/text/printable.ts';
 import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
 import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
 import type { SignedFile } from '../../verify/approvals/documents.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callUnchecked } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { createFile } from './files.ts';
-
-
 
 export const withRequestOptions = optionGroup((command) =>
   command
@@ -19,7 +17,8 @@ export const withRequestOptions = optionGroup((command) =>
       'change nothing: write a request for the custodians to this file, or - for stdout',
     )
     .option('--by <name>', 'with --request: your name in the rules')
-    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it'));
+    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it'),
+);
 
 export type RequestOptions = OptionsOf<typeof withRequestOptions>;
 

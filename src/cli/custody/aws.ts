@@ -1,5 +1,5 @@
+import type { Command } from 'commander';
 import { addAwsOptions } from './aws/options.ts';
-import { type Command } from 'commander';
 
 /** The code of this command is loaded when it runs, so that the others start no slower. */
 export function registerAws(custody: Command): void {

@@ -1,6 +1,5 @@
 /** Sends custody questions as the operator or, given a profile or an endpoint, as a tenant. */
 
-import { optionGroup, type OptionsOf } from '../options.ts';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -11,16 +10,16 @@ import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { addServerOptions } from '../program.ts';
-
-
 
 export const addCustodyOptions = optionGroup((command) =>
   addServerOptions(
     addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
-  ));
+  ),
+);
 
-export type CustodyOptions = OptionsOf<typeof addCustodyOptions>;
+export type CustodyOptions = ProfileOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
 
 export async function callCustody<N extends keyof SharedApi, const Given extends object>(
   options: CustodyOptions,

@@ -1,12 +1,12 @@
 /** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
 
-import { type TaskOptions } from '../task.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';
 import { print, printJson } from '../output.ts';
+import type { TaskOptions } from '../task.ts';
 import { type Answers, answered, lawsIn } from './declared-answers.ts';
 
 type Options = Answers & TaskOptions & { readonly machine: string | undefined };

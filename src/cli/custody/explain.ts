@@ -1,12 +1,10 @@
 import type { Command } from 'commander';
 import type { ExplainCustodyResponse, Path, Question } from '../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyWords } from '../../server/custody/report/party-names.ts';
-import { stepLines } from '../../server/custody/sentences.ts';
+import { joinWords, partyWords } from '../../server/custody/words/party-names.ts';
+import { stepLines } from '../../server/custody/words/proof-steps.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';
 import { addCustodyOptions, callCustody } from './connection.ts';
-
-
 
 const words = new Map(
   Object.entries<Question>({ material: 'M', use: 'U', plaintext: 'P', M: 'M', U: 'U', P: 'P' }),

@@ -6,8 +6,6 @@ import { printFacts, printJson } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerReceipt(custody: Command): void {
   const receipt = custody
     .command('receipt')

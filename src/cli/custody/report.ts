@@ -1,11 +1,16 @@
-import { type OptionsOf } from '../options.ts';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { printable } from '../../base/text/printable.ts';
-import { breachesOf, type Condition, ConditionError, parseCondition } from '../../server/custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../server/custody/html/page.ts';
+import type { Report } from '../../server/custody/model/report.ts';
+import {
+  breachesOf,
+  type Condition,
+  ConditionError,
+  parseCondition,
+} from '../../server/custody/rate/fail-if.ts';
 import {
   assumptionNotes,
   summaryWords,
@@ -13,36 +18,37 @@ import {
   worstParty,
 } from '../../server/custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../server/custody/report/packed.ts';
-import type { Report } from '../../server/custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../server/custody/report/signed.ts';
 import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
-
-
 /** A condition of --fail-if holds. */
 const EXIT_BREACH = 3;
 
-const defineCommand = (custody: Command) => addCustodyOptions(custody
-    .command('report')
-    .argument(
-      '[subject]',
-      'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
-    )
-    .description('can they read it without you? the answers for the provider, governments and others')
-    .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
-    .option('--html <file>', 'write the report as a self-contained HTML page')
-    .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
-    .option(
-      '--fail-if <condition>',
-      "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
-      (value: string, before: readonly string[]) => [...before, value],
-      [],
-    ));
+const defineCommand = (custody: Command) =>
+  addCustodyOptions(
+    custody
+      .command('report')
+      .argument(
+        '[subject]',
+        'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
+      )
+      .description('can they read it without you? the answers for the provider, governments and others')
+      .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
+      .option('--html <file>', 'write the report as a self-contained HTML page')
+      .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
+      .option(
+        '--fail-if <condition>',
+        "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
+        (value: string, before: readonly string[]) => [...before, value],
+        [],
+      ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,26 +1,27 @@
-import { type OptionsOf } from '../options.ts';
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { parseVerifierKey } from '../../base/tlog/note.ts';
-import { checkpointAge } from '../../server/custody/report/checkpoint.ts';
+import { checkpointAge } from '../../server/custody/model/checkpoint.ts';
 import { withDistinctAliases } from '../../server/custody/report/overview.ts';
 import { packReport } from '../../server/custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../server/custody/report/signed.ts';
 import { checkWitnesses } from '../audit/saved-checkpoint.ts';
 import { addTrustOptions, failCheck, parseTrust, UNPINNED } from '../audit/trust.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { reportText } from './text.ts';
 
-
-
 const PIPE_WIDTH = 120;
 
-const defineCommand = (custody: Command) => addTrustOptions(custody
-    .command('verify')
-    .argument('<file>', 'a file from lockholm custody report --signed')
-    .description('check the signature and the checkpoint of a saved report, without a server')
-    .option('--show', 'print the report too')
-    .option('--json', 'print only the verified report, as JSON'));
+const defineCommand = (custody: Command) =>
+  addTrustOptions(
+    custody
+      .command('verify')
+      .argument('<file>', 'a file from lockholm custody report --signed')
+      .description('check the signature and the checkpoint of a saved report, without a server')
+      .option('--show', 'print the report too')
+      .option('--json', 'print only the verified report, as JSON'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -4,8 +4,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerRevokeSessions(domain: Command): void {
   const command = domain
     .command('revoke-sessions')

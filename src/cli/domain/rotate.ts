@@ -8,8 +8,6 @@ import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 import { rotationLine } from './show.ts';
 
-
-
 const POLL_MS = 500;
 
 export function registerRotate(domain: Command): void {

@@ -4,8 +4,6 @@ import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export function registerShow(domain: Command): void {
   const command = domain
     .command('show')

@@ -1,10 +1,10 @@
-import { type OptionsOf } from '../options.ts';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
@@ -18,23 +18,24 @@ import { addHsmOptions } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
 
-
-
-const defineCommand = (hsm: Command) => addHsmOptions(hsm
-    .command('activate')
-    .description('create the first administrator and the unlock code of an initialized cluster')
-    .option('--user <name>', 'the administrator', 'admin')
-    .option(
-      '--password-file <file>',
-      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
-    )
-    .option(
-      '--unlock-code-file <file>',
-      'write the unlock code into a new file instead of showing it',
-      parsePath,
-    )
-    .addOption(passwordOption('passwordFile'))
-    .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt'));
+const defineCommand = (hsm: Command) =>
+  addHsmOptions(
+    hsm
+      .command('activate')
+      .description('create the first administrator and the unlock code of an initialized cluster')
+      .option('--user <name>', 'the administrator', 'admin')
+      .option(
+        '--password-file <file>',
+        `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
+      )
+      .option(
+        '--unlock-code-file <file>',
+        'write the unlock code into a new file instead of showing it',
+        parsePath,
+      )
+      .addOption(passwordOption('passwordFile'))
+      .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,5 +1,5 @@
 /** The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`. */
-import { type Command, type OptionValues } from 'commander';
+import type { Command, OptionValues } from 'commander';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
 
@@ -9,10 +9,12 @@ export interface Answer {
   readonly text: string | (() => void);
 }
 
-
-
 /** Sets a command's action: it calls `work` with the options and arguments, and prints the result as text or JSON. */
-export function setAnswerAction<Args extends unknown[], Options extends OptionValues, Inherited extends OptionValues>(
+export function setAnswerAction<
+  Args extends unknown[],
+  Options extends OptionValues,
+  Inherited extends OptionValues,
+>(
   command: Command<Args, Options, Inherited>,
   work: NoInfer<(options: Options, ...args: Args) => Promise<Answer>>,
 ): void {

@@ -1,20 +1,23 @@
-import { type OptionsOf } from '../options.ts';
 import { type Command, Option } from 'commander';
 import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
 import { HSM_CLUSTER_ID } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { addServerOptions } from '../program.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 
-
-
-const defineCommand = (hsm: Command) => addServerOptions(hsm
-    .command('backup')
-    .description('have unlocked clusters back up their keys now, into the data folder of the running server')
-    .addOption(
-      new Option('--cluster-id <id>', 'back up only this cluster (default: all)').env(HSM_CLUSTER_ID),
-    ));
+const defineCommand = (hsm: Command) =>
+  addServerOptions(
+    hsm
+      .command('backup')
+      .description(
+        'have unlocked clusters back up their keys now, into the data folder of the running server',
+      )
+      .addOption(
+        new Option('--cluster-id <id>', 'back up only this cluster (default: all)').env(HSM_CLUSTER_ID),
+      ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,5 +1,5 @@
 /** The login of scripts for cloudhsm-cli: CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE the role of that user. */
-import { type CommandUnknownOpts } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /** Fills in the login unless a user is named in another way. Such scripts parse JSON, so it becomes the default. */

@@ -1,7 +1,8 @@
 /** Input that cloudhsm-cli takes either in base64 or from a file. */
-import { optionGroup, setElsewhere } from '../options.ts';
+
 import type { EventEmitter } from 'node:events';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { optionGroup, setElsewhere } from '../options.ts';
 import { parsePath } from '../path-argument.ts';
 import { readInput } from './files.ts';
 
@@ -16,7 +17,11 @@ export const addDataOptions = optionGroup((command, what: string) => {
   const events = command as unknown as EventEmitter;
   events.removeAllListeners('option:data');
   events.on('option:data', (given: string) => command.setOptionValue('inlineData', given));
-  return setElsewhere<{ inlineData?: string }>()(command).option('--data-path <file>', `${what}, in a file; - is standard input`, parsePath);
+  return setElsewhere<{ inlineData?: string }>()(command).option(
+    '--data-path <file>',
+    `${what}, in a file; - is standard input`,
+    parsePath,
+  );
 });
 
 /** Returns the bytes of `OPTION` or of `OPTION-path`. Rejects with a Failure unless exactly one was given. */

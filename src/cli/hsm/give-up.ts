@@ -1,5 +1,5 @@
 /** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
-import { type OptionsOf } from '../options.ts';
+
 import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
@@ -9,31 +9,38 @@ import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { describeCluster, listClusters } from '../key-store/cluster.ts';
 import { callOperator } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
-
-
 
 const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
 
 export const HSM_HOST_GIVEN_UP =
   'You have given up the HSM host. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
 
-const defineGiveUp = (hsm: Command) => addTaskOptions(hsm
-    .command('give-up')
-    .argument('<hsm-id>', 'the HSM: hsm-...')
-    .description('remove an HSM that is lost, or cannot be unlocked, without a last backup')
-    .option('--erase', 'if its machine answers: erase its files there')
-    .option('--yes', 'do not ask'));
+const defineGiveUp = (hsm: Command) =>
+  addTaskOptions(
+    hsm
+      .command('give-up')
+      .argument('<hsm-id>', 'the HSM: hsm-...')
+      .description('remove an HSM that is lost, or cannot be unlocked, without a last backup')
+      .option('--erase', 'if its machine answers: erase its files there')
+      .option('--yes', 'do not ask'),
+  );
 
 type Options = OptionsOf<typeof defineGiveUp>;
 
-const defineGiveUpHost = (hsm: Command) => addServerOptions(withRequestOptions(hsm
-    .command('give-up-host')
-    .argument('<host>', 'its name or address in the settings, without the port')
-    .description('as the operator, give up a lost host with the HSMs of all accounts on it')
-    .option('--yes', 'do not ask')));
+const defineGiveUpHost = (hsm: Command) =>
+  addServerOptions(
+    withRequestOptions(
+      hsm
+        .command('give-up-host')
+        .argument('<host>', 'its name or address in the settings, without the port')
+        .description('as the operator, give up a lost host with the HSMs of all accounts on it')
+        .option('--yes', 'do not ask'),
+    ),
+  );
 
 export function registerGiveUp(hsm: Command): void {
   defineGiveUp(hsm).action(giveUpHsm);

@@ -1,5 +1,5 @@
 /** Every command logs in on its own. Sessions end with the command, and are never stored. */
-import { optionGroup, setElsewhere, type OptionsOf } from '../options.ts';
+
 import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
@@ -7,6 +7,7 @@ import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { type ConnectedHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
 import { readSecret } from './secrets.ts';
@@ -31,7 +32,8 @@ export const addLoginOptions = optionGroup((command) =>
       '--password-file <file>',
       `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
     )
-    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause'));
+    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause'),
+);
 
 /** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */
 export const withSession = <T>(

@@ -1,9 +1,8 @@
 /** Reads the new password of a user. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { passwordOption, readSecret } from './secrets.ts';
-
-
 
 /** Adds `--new-password-file`. */
 export const addNewPasswordOptions = optionGroup((command) =>
@@ -12,7 +11,8 @@ export const addNewPasswordOptions = optionGroup((command) =>
     .option(
       '--new-password-file <file>',
       `the new password, or - for a further line of standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
-    ));
+    ),
+);
 
 export type NewPasswordOptions = OptionsOf<typeof addNewPasswordOptions>;
 

@@ -1,5 +1,5 @@
 /** Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster. */
-import { type CommandUnknownOpts } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';

@@ -1,5 +1,5 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
-import { optionGroup, setElsewhere, type OptionsOf } from '../options.ts';
+
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
@@ -12,6 +12,7 @@ import {
 } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { fingerprint } from './fingerprint.ts';
@@ -37,33 +38,39 @@ export interface Target {
 }
 
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
-export const addHsmOptions = optionGroup((command) => withTrustAnchor(
-  addServerOptions(command)
-    .addOption(
-      new Option('--hsm <host:port>', `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`)
-        .env(HSM_ADDRESSES)
-        .argParser(addAddress),
-    )
-    .addOption(
-      new Option(
-        '--cluster-id <id>',
-        'the expected cluster; without --hsm, the running server supplies its addresses',
-      ).env(HSM_CLUSTER_ID),
-    )
-    .addOption(trustAnchorOption())
-    .addOption(
-      new Option(
-        '--cluster-key <fingerprint>',
-        'accept only this cluster key, and pin it (default: the pinned one)',
+export const addHsmOptions = optionGroup((command) =>
+  withTrustAnchor(
+    addServerOptions(command)
+      .addOption(
+        new Option(
+          '--hsm <host:port>',
+          `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`,
+        )
+          .env(HSM_ADDRESSES)
+          .argParser(addAddress),
       )
-        .env(HSM_CLUSTER_KEY)
-        .argParser(fingerprint),
-    )
-    .addOption(
-      new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
-        'trustAnchor',
+      .addOption(
+        new Option(
+          '--cluster-id <id>',
+          'the expected cluster; without --hsm, the running server supplies its addresses',
+        ).env(HSM_CLUSTER_ID),
+      )
+      .addOption(trustAnchorOption())
+      .addOption(
+        new Option(
+          '--cluster-key <fingerprint>',
+          'accept only this cluster key, and pin it (default: the pinned one)',
+        )
+          .env(HSM_CLUSTER_KEY)
+          .argParser(fingerprint),
+      )
+      .addOption(
+        new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
+          'trustAnchor',
+        ),
       ),
-    )));
+  ),
+);
 
 /** Returns the option `--trust-anchor`. */
 export const trustAnchorOption = () =>

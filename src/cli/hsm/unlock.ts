@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import { unlock } from '../../keys/hsm/client/unlock.ts';
@@ -6,42 +5,42 @@ import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { type ConnectedHsm, withEachHsm } from './connect.ts';
 import { fingerprint } from './fingerprint.ts';
 import { lastSeenGeneration } from './generations.ts';
 import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
-import { addHsmOptions, targetsOf, type Selection } from './selection.ts';
+import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
-
-
-const defineCommand = (hsm: Command) => addHsmOptions(hsm
-    .command('unlock')
-    .description(
-      'open stopped HSMs of an attended cluster with the unlock code; each HSM is unlocked separately',
-    )
-    .option(
-      '--unlock-code-file <file>',
-      `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
-    )
-    .option(
-      '--identity [fingerprint]',
-      'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
-      fingerprint,
-    ));
+const defineCommand = (hsm: Command) =>
+  addHsmOptions(
+    hsm
+      .command('unlock')
+      .description(
+        'open stopped HSMs of an attended cluster with the unlock code; each HSM is unlocked separately',
+      )
+      .option(
+        '--unlock-code-file <file>',
+        `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
+      )
+      .option(
+        '--identity [fingerprint]',
+        'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
+        fingerprint,
+      ),
+  );
 
 type Options = Selection & Omit<OptionsOf<typeof defineCommand>, 'identity'>;
 
 export function registerUnlock(hsm: Command): void {
-  setAnswerAction(
-    defineCommand(hsm),
-    async ({ identity, ...options }) =>
-      unlockAll(
-        identity === undefined
-          ? options
-          : { ...options, identity: identity === true ? await askForIdentity() : identity },
-      ),
+  setAnswerAction(defineCommand(hsm), async ({ identity, ...options }) =>
+    unlockAll(
+      identity === undefined
+        ? options
+        : { ...options, identity: identity === true ? await askForIdentity() : identity },
+    ),
   );
 }
 

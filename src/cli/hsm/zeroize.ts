@@ -1,20 +1,21 @@
-import { type OptionsOf } from '../options.ts';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { setAnswerAction } from './answer.ts';
 import { addStateAdvice, connectToHsm } from './connect.ts';
 import { addLoginOptions, type Credentials, credentials, type LoginOptions, login } from './login.ts';
 import { type Target, targetsOf } from './selection.ts';
 
-
-
-const defineCommand = (hsm: Command) => addLoginOptions(hsm
-    .command('zeroize')
-    .argument('<hsm-id>', 'the HSM: hsm-...')
-    .description(
-      'erase one HSM: its keys and users are gone for good unless another HSM or a backup has them',
-    )
-    .option('--yes', 'erase it'));
+const defineCommand = (hsm: Command) =>
+  addLoginOptions(
+    hsm
+      .command('zeroize')
+      .argument('<hsm-id>', 'the HSM: hsm-...')
+      .description(
+        'erase one HSM: its keys and users are gone for good unless another HSM or a backup has them',
+      )
+      .option('--yes', 'erase it'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

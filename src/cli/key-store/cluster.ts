@@ -1,5 +1,5 @@
 /** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
-import { type AdminOptions } from './options.ts';
+
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import { randomPassword } from '../../keys/hsm/client/password.ts';
@@ -18,8 +18,7 @@ import { type Credentials, credentials, type HsmSession, withSession } from '../
 import { parseAddress, type Selection } from '../hsm/selection.ts';
 import { quoteForShell } from '../output.ts';
 import { allPages, poll } from '../task.ts';
-
-
+import type { AdminOptions } from './options.ts';
 
 export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
   const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {

@@ -1,4 +1,3 @@
-import { addAdminOptions } from './options.ts';
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -6,6 +5,7 @@ import { Failure } from '../failure.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AsAdmin, adminSessions, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
+import { addAdminOptions } from './options.ts';
 import { type DescribedKeyStore, disconnectStore, requireStore, settledStore, storeResult } from './store.ts';
 
 export function registerConnect(keyStore: Command): void {

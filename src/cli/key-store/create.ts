@@ -1,4 +1,3 @@
-import { addClusterOptions, type ClusterOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -18,7 +17,8 @@ import { writeState } from '../user-state.ts';
 import { adminSessions, describeCluster } from './cluster.ts';
 import { connectStore } from './connect.ts';
 import { requireReachableHsms } from './machine-options.ts';
-import {  findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
+import { findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
+import { addClusterOptions, type ClusterOptions } from './options.ts';
 import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
 export function registerCreate(keyStore: Command): void {

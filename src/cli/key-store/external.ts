@@ -13,8 +13,6 @@ import { addTaskOptions, ignoreError, type TaskOptions } from '../task.ts';
 
 type ExternalStore = kms.CustomKeyStoresListEntry & { readonly CustomKeyStoreId: string };
 
-
-
 export function registerCreateExternal(keyStore: Command): void {
   const command = keyStore
     .command('create-external')

@@ -1,15 +1,14 @@
 /** The options that say on which machines a store's secrets and HSMs are. */
-import { optionGroup, type OptionsOf, type OrUndefined } from '../options.ts';
+
 import { Option } from 'commander';
 import { secretsLocations } from '../../base/aws/secrets-tag.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import type { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
+import { type OptionsOf, type OrUndefined, optionGroup } from '../options.ts';
 import { ignoreError } from '../task.ts';
 import { isLocal } from './secrets-location.ts';
-
-
 
 /** The command MUST have just been given `--secrets`, to which the first description refers. */
 export const addMachineOptions = optionGroup((command) =>
@@ -20,7 +19,8 @@ export const addMachineOptions = optionGroup((command) =>
         'where that folder is, for the custody report (default: detected)',
       ).choices(secretsLocations),
     )
-    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one'));
+    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one'),
+);
 
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
 

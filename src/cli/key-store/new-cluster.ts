@@ -1,6 +1,5 @@
 /** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
 
-import { type ClusterOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -34,17 +33,9 @@ import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
-import {
-  
-  type AsAdmin,
-  awaitCluster,
-  hsmText,
-  requireProfile,
-  trustedAddress,
-} from './cluster.ts';
+import { type AsAdmin, awaitCluster, hsmText, requireProfile, trustedAddress } from './cluster.ts';
+import type { ClusterOptions } from './options.ts';
 import { locateThisMachine } from './secrets-location.ts';
-
-
 
 export interface Setup {
   readonly api: ApiClient;

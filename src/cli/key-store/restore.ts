@@ -2,7 +2,7 @@
  * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the secrets and
  * changes nothing. Each later step reads the current state first, so an interrupted run continues.
  */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
@@ -25,6 +25,7 @@ import {
 import { withSession } from '../hsm/login.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { parseAddress } from '../hsm/selection.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../task.ts';
@@ -37,10 +38,6 @@ import { type Opening, openHsms } from './open-hsms.ts';
 import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
 import { locateThisMachine } from './secrets-location.ts';
 import { disconnectStore, listStores, requireStore } from './store.ts';
-
-
-
-
 
 export interface RestorePlan {
   readonly api: ApiClient;
@@ -63,7 +60,8 @@ interface Progress {
 export const addBackupOptions = optionGroup((command) =>
   command
     .option('--secrets <folder>', SECRETS_HELP, parsePath)
-    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath));
+    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
+);
 
 function defineCommand(keyStore: Command) {
   const command = keyStore
@@ -74,10 +72,13 @@ function defineCommand(keyStore: Command) {
   return addTaskOptions(addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys'));
 }
 
-export type RestoreOptions = TaskOptions & MachineOptions & Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> & OptionsOf<typeof addBackupOptions> & {
-  /** The zones in which this machine gets HSMs. Default: all. */
-  readonly zones?: readonly string[] | undefined;
-};
+export type RestoreOptions = TaskOptions &
+  MachineOptions &
+  Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> &
+  OptionsOf<typeof addBackupOptions> & {
+    /** The zones in which this machine gets HSMs. Default: all. */
+    readonly zones?: readonly string[] | undefined;
+  };
 
 export function registerRestore(keyStore: Command): void {
   defineCommand(keyStore).action(async (name, options) => {

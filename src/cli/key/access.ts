@@ -1,14 +1,13 @@
 /** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { isDeepStrictEqual } from 'node:util';
 import { InvalidArgumentError } from 'commander';
 import { administratorActions, userActions } from '../../base/aws/key-roles.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { showStep } from '../task.ts';
 import { aliasTaken, type Key } from './named-key.ts';
-
-
 
 const roles = [
   { option: 'admin', Sid: 'KeyAdministrators', actions: administratorActions },
@@ -20,7 +19,8 @@ const WHO = 'a user’s name, role/NAME or an ARN; may be repeated';
 export const addAccessOptions = optionGroup((command) =>
   command
     .option('--admin <who>', `may manage the key, its policy and its grants: ${WHO}`, addPrincipal)
-    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal));
+    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal),
+);
 
 export type AccessOptions = OptionsOf<typeof addAccessOptions>;
 

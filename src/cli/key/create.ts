@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -6,25 +5,32 @@ import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
+import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
 import { addTaskOptions, finishTask } from '../task.ts';
 import { addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
 
-
-
-const defineCommand = (key: Command) => addTaskOptions(addAccessOptions(key
-    .command('create')
-    .argument('<alias>', 'the name of the key', parseAlias)
-    .description('create an AES-256 key with an alias; if interrupted, run it again')
-    .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
-    .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
-    .addOption(
-      new Option('--rotate-days <days>', 'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated')
-        .argParser(parseDays)
-        .conflicts('keyStore'),
-    )));
+const defineCommand = (key: Command) =>
+  addTaskOptions(
+    addAccessOptions(
+      key
+        .command('create')
+        .argument('<alias>', 'the name of the key', parseAlias)
+        .description('create an AES-256 key with an alias; if interrupted, run it again')
+        .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
+        .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
+        .addOption(
+          new Option(
+            '--rotate-days <days>',
+            'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated',
+          )
+            .argParser(parseDays)
+            .conflicts('keyStore'),
+        ),
+    ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,5 +1,5 @@
 /** `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up first. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -7,14 +7,17 @@ import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { KEY_HELP, parseKeyArgument } from './alias.ts';
 import type { Key } from './named-key.ts';
 
-const addDeletionOptions = optionGroup((command) => command
+const addDeletionOptions = optionGroup((command) =>
+  command
     .option('--days <days>', 'the waiting period, from 7 to 30', parseDays, 30)
-    .option('--yes', 'do not ask'));
+    .option('--yes', 'do not ask'),
+);
 
 type Options = TaskOptions & Partial<OptionsOf<typeof addDeletionOptions>>;
 
@@ -37,7 +40,9 @@ export function registerLifeCycle(group: Command): void {
   add('rotate', 'give a key new material; the earlier material still decrypts', rotate);
   add('disable', 'refuse every use of a key, until it is enabled', disable);
   add('enable', 'allow the use of a key again, and cancel its deletion', enable);
-  addDeletionOptions(add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion));
+  addDeletionOptions(
+    add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion),
+  );
 }
 
 const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>

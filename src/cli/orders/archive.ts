@@ -15,7 +15,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
-import { describeOrder,  stateWords, tallyWords } from './show.ts';
+import { describeOrder, stateWords, tallyWords } from './show.ts';
 
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { noticeWords,  } from './show.ts';
+import { noticeWords } from './show.ts';
 
 export const listOrders = (data: string) => callOperator(data, 'ListAllOrders', {});
 

@@ -13,8 +13,6 @@ import { showOrder } from './show.ts';
 /** The server validates what the user gives for them. */
 type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
 
-
-
 export function registerOpen(orders: Command): void {
   const command = orders
     .command('open')

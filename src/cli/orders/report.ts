@@ -4,8 +4,6 @@ import { printJson, printNotice, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { listOrders } from './list.ts';
 
-
-
 const labels = {
   Received: 'orders received',
   Pending: '  not yet answered',

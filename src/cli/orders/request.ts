@@ -1,6 +1,5 @@
 /** Writes the request for an order's approval, with the requester's own signature if a key is given. */
 
-import { optionGroup, type OptionsOf } from '../options.ts';
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -12,11 +11,10 @@ import { fetchCustodians } from '../custodians/show.ts';
 import { signFile } from '../custodians/sign.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
-
-
 
 /** Adds the options of `OrderRequestOptions`. */
 export const withOrderRequestOptions = optionGroup((command) =>
@@ -27,7 +25,8 @@ export const withOrderRequestOptions = optionGroup((command) =>
       .option('--request <file>', 'the file to write, or - for stdout (default: order-ID.json)', parsePath)
       .option('--reason <text>', 'what you checked; approvers, reviewers and the tenant read it')
       .option('--yes', 'sign without asking'),
-  ));
+  ),
+);
 
 export type OrderRequestOptions = OptionsOf<typeof withOrderRequestOptions>;
 

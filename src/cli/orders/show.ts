@@ -7,8 +7,6 @@ import { print, printFacts, printJson, printLines } from '../output.ts';
 import { addServerOptions, type ServerOptions } from '../program.ts';
 import { percent, readableSize } from '../progress.ts';
 
-
-
 export function registerShow(orders: Command): void {
   const command = orders
     .command('show')

@@ -10,12 +10,10 @@ export function registerReset(policy: Command): void {
     .command('reset')
     .description('restore the default policy of a key whose policy no principal can change')
     .argument('<key>', KEY_HELP, parseKeyArgument);
-  addServerOptions(withRequestOptions(command)).action(
-    async (Key, { data, json, ...options }) => {
-      if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
-      const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
-      if (json) printJson(reset);
-      else print(`${reset.KeyArn} has the default policy. Its account sees that in its audit log.`);
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async (Key, { data, json, ...options }) => {
+    if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
+    const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
+    if (json) printJson(reset);
+    else print(`${reset.KeyArn} has the default policy. Its account sees that in its audit log.`);
+  });
 }

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { PERSON_HELP } from '../../server/custody/person-name.ts';
-import { SUBJECT_HELP } from '../../server/custody/subject-name.ts';
+import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
+import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
@@ -22,29 +22,27 @@ export function registerWhoCan(policy: Command): void {
     .argument('<action>', 'such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
     .option('--who <name>', `only ${PERSON_HELP}`);
-  addServerOptions(command).action(
-    async (Action, Subject, { data, json, who }) => {
-      const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
-      const named = new Set(await entriesOfPerson(data, who, Access));
-      // Every person also has what is open to all.
-      const listed = {
-        Arn,
-        Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
-      };
-      if (json) printJson(listed);
-      else if (listed.Access.length === 0)
-        print(
-          `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
-        );
-      else
-        printTable(
-          ['PRINCIPAL', 'HOW', 'CONDITIONS'],
-          listed.Access.map(({ Principal, Through, Conditions }) => [
-            Principal,
-            Through.join(', then ') || 'directly',
-            Conditions.join('; ') || 'none',
-          ]),
-        );
-    },
-  );
+  addServerOptions(command).action(async (Action, Subject, { data, json, who }) => {
+    const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
+    const named = new Set(await entriesOfPerson(data, who, Access));
+    // Every person also has what is open to all.
+    const listed = {
+      Arn,
+      Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
+    };
+    if (json) printJson(listed);
+    else if (listed.Access.length === 0)
+      print(
+        `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
+      );
+    else
+      printTable(
+        ['PRINCIPAL', 'HOW', 'CONDITIONS'],
+        listed.Access.map(({ Principal, Through, Conditions }) => [
+          Principal,
+          Through.join(', then ') || 'directly',
+          Conditions.join('; ') || 'none',
+        ]),
+      );
+  });
 }

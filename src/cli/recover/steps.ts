@@ -1,8 +1,9 @@
 /** The steps of `lockholm recover` on a running server. Each needs the custodians. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 
 export interface Step {
@@ -18,11 +19,13 @@ export interface Step {
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
 
 /** Adds the decisions that `--yes` alone does not make. */
-export const addDecisionOptions = optionGroup((command) => command
+export const addDecisionOptions = optionGroup((command) =>
+  command
     .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
     .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'));
+    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'),
+);
 
 export type Decisions = OptionsOf<typeof addDecisionOptions>;
 

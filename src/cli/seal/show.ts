@@ -5,8 +5,6 @@ import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
 
 export function registerShow(seal: Command): void {

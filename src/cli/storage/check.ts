@@ -7,8 +7,6 @@ import { print, printJson, printLines, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine, readableSize } from '../progress.ts';
 
-
-
 const POLL_MS = 500;
 
 export function registerCheck(storage: Command): void {

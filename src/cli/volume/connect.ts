@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../options.ts';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
@@ -7,20 +6,22 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { relay } from '../../keys/volume-host/nbd/relay.ts';
 import { Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addTaskOptions } from '../task.ts';
 import { createPrivateFolder, statePath } from '../user-state.ts';
 import { Link, type LinkOptions, withoutBrackets } from './link.ts';
 
-
-
-const defineCommand = (volume: Command) => addTaskOptions(volume
-    .command('connect')
-    .description('serve an attached volume on a local NBD socket, until it is detached')
-    .argument('<volume>', 'the id of the volume', parseVolumeId)
-    .option('--socket <path>', 'where to create the socket (default: in a private folder)')
-    .option('--address <host:port>', 'where to reach NBD, if not where the server listens', parseAddress)
-    .option('--background', 'return once the socket is ready, and keep serving it'));
+const defineCommand = (volume: Command) =>
+  addTaskOptions(
+    volume
+      .command('connect')
+      .description('serve an attached volume on a local NBD socket, until it is detached')
+      .argument('<volume>', 'the id of the volume', parseVolumeId)
+      .option('--socket <path>', 'where to create the socket (default: in a private folder)')
+      .option('--address <host:port>', 'where to reach NBD, if not where the server listens', parseAddress)
+      .option('--background', 'return once the socket is ready, and keep serving it'),
+  );
 
 type Options = OptionsOf<typeof defineCommand, keyof LinkOptions>;
 

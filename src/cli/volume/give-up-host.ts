@@ -5,8 +5,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-
-
 export const VOLUME_HOST_GIVEN_UP =
   'You have given up the volume host. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
   'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';

@@ -1,5 +1,5 @@
 /** `rotate` and `revoke`. The secret goes only to a file, so that no terminal or shell history has it. */
-import { optionGroup, type OptionsOf } from '../options.ts';
+
 import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -8,15 +8,15 @@ import { messageOf } from '../../base/errors.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson } from '../output.ts';
 import { addTaskOptions, ignoreError } from '../task.ts';
 import { updateStoreCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
-
-
 export const addFileOption = optionGroup((command) =>
-  command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)'));
+  command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)'),
+);
 
 export type FileOptions = OptionsOf<typeof addFileOption>;
 

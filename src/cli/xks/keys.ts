@@ -1,6 +1,5 @@
 /** `add-key` and `remove-key`. */
 
-import { optionGroup, namesOf, type OptionsOf } from '../options.ts';
 import { type Command, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as xks from '../../base/aws/shapes/xks.ts';
@@ -11,14 +10,13 @@ import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-princi
 import { parseKeyArgument } from '../key/alias.ts';
 import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../options.ts';
 import { print } from '../output.ts';
 import { addTaskOptions, finishTask, showStep } from '../task.ts';
 import { createKeyCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
 const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT'], none: [] } as const;
-
-
 
 export const addKeyOptions = optionGroup((command) =>
   command
@@ -27,12 +25,14 @@ export const addKeyOptions = optionGroup((command) =>
       new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy')
         .argParser(parseKeyArgument)
         .conflicts('keyStore'),
-    ));
+    ),
+);
 
-const addUsageOption = optionGroup((command) => command
-    .addOption(
-      new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(namesOf(usages)),
-    ));
+const addUsageOption = optionGroup((command) =>
+  command.addOption(
+    new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(namesOf(usages)),
+  ),
+);
 
 type KeyOptions = OptionsOf<typeof addKeyOptions> & OptionsOf<typeof addUsageOption>;
 
@@ -42,22 +42,20 @@ export function registerKeys(group: Command): void {
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name by which AWS knows the key', parseName)
     .description('add a key to a proxy, or change its usage');
-  addTaskOptions(addKeyOptions(addUsageOption(add))).action(
-    async (Name, name, options) => {
-      const api = await ApiClient.open(options);
-      const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
-      const key = await exposeKey(api, before, name, options);
-      const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
-      const next =
-        key.Usage.length === 2
-          ? [
-              'If AWS has no key for it yet, run these with your AWS credentials:',
-              ...createKeyCommands(Name, name),
-            ]
-          : [];
-      await finishTask(options, { data: key, text: [text, ...next].join('\n'), subject: key.KeyArn });
-    },
-  );
+  addTaskOptions(addKeyOptions(addUsageOption(add))).action(async (Name, name, options) => {
+    const api = await ApiClient.open(options);
+    const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
+    const key = await exposeKey(api, before, name, options);
+    const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
+    const next =
+      key.Usage.length === 2
+        ? [
+            'If AWS has no key for it yet, run these with your AWS credentials:',
+            ...createKeyCommands(Name, name),
+          ]
+        : [];
+    await finishTask(options, { data: key, text: [text, ...next].join('\n'), subject: key.KeyArn });
+  });
   const remove = group
     .command('remove-key')
     .argument('<proxy>', 'the name of the proxy')

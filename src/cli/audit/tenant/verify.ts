@@ -1,4 +1,5 @@
 /** `lockholm audit verify` for a tenant, over the wire or on an export. */
+
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { printable, printableJson } from '../../../base/text/printable.ts';
@@ -8,24 +9,15 @@ import { approvalLine } from '../../../verify/approvals/approvals.ts';
 import { checkLog, type Expected, UnacceptedLoss, type Verified } from '../../../verify/tenant/check.ts';
 import { readEvidence } from '../../../verify/tenant/evidence.ts';
 import { ApiClient } from '../../api-client.ts';
-import type { ProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
-import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
+import { failCheck, parseTrust, UNPINNED } from '../trust.ts';
+import type { VerifyOptions } from '../verify-options.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
-
-export interface TenantVerifyOptions extends ProfileOptions, TrustOptions {
-  readonly state?: string;
-  readonly new?: true;
-  readonly acceptLoss?: true;
-  readonly events?: true;
-  readonly quiet?: boolean;
-  readonly json?: boolean;
-}
 
 /** The check found nothing wrong, but could not cover everything. */
 const EXIT_LOG_INCOMPLETE = 4;
@@ -50,7 +42,7 @@ const AFTER_LOSS = [
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
 /** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
-export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
+export async function verifyAsTenant(file: string | undefined, options: VerifyOptions): Promise<void> {
   const trust = parseTrust(options);
   const { path, saved, evidence, accessKeyId, logKey } = await openSource(file, options);
   const line = progressLine();
@@ -91,7 +83,7 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
   if (incomplete.length > 0) throw new Failure(`${unchecked}\n${IF_INCOMPLETE}.`, EXIT_LOG_INCOMPLETE);
 }
 
-async function openSource(file: string | undefined, options: TenantVerifyOptions) {
+async function openSource(file: string | undefined, options: VerifyOptions) {
   if (file !== undefined) {
     const path = options.state === undefined ? undefined : resolve(options.state);
     return {

@@ -1,12 +1,14 @@
 /** The options of `lockholm custody aws`. */
-import { optionGroup, type OptionsOf } from '../../options.ts';
+
 import { Option } from 'commander';
+import { type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 
 const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
 const LIVE = ['profile', 'role', 'region'];
 
-export const addAwsOptions = optionGroup((command) => command
+export const addAwsOptions = optionGroup((command) =>
+  command
     .option('--profile <name>', "a profile of AWS's configuration; repeat it for several accounts", repeat)
     .option(
       '--role <arn>',
@@ -38,7 +40,8 @@ export const addAwsOptions = optionGroup((command) => command
         'demo',
         'failIf',
       ]),
-    ));
+    ),
+);
 
 export type AwsOptions = OptionsOf<typeof addAwsOptions>;
 

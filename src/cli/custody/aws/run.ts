@@ -1,4 +1,3 @@
-import { type AwsOptions } from './options.ts';
 import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
@@ -18,9 +17,8 @@ import { awsPage } from '../../../custody/aws/render/page.ts';
 import { levelStyles } from '../../../custody/levels.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printJson, printLines, printNotice } from '../../output.ts';
+import type { AwsOptions } from './options.ts';
 import { awsSummary } from './summary.ts';
-
-
 
 const PIPE_WIDTH = 100;
 

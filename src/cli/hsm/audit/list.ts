@@ -5,8 +5,6 @@ import { print } from '../../output.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { auditLines, entryOf } from './read.ts';
 
-
-
 export function registerList(audit: Command): void {
   const command = audit
     .command('list')

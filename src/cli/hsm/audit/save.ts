@@ -1,6 +1,6 @@
-import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { pemOfSpki } from '../../../base/crypto/public-key.ts';
+import type { OptionsOf } from '../../options.ts';
 import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
@@ -9,13 +9,14 @@ import { addLoginOptions, withUserSession } from '../login.ts';
 import { sequence } from './list.ts';
 import { auditLines, entryOf } from './read.ts';
 
-
-
-const defineCommand = (audit: Command) => addLoginOptions(audit
-    .command('save')
-    .description('save the signed audit log and the public key of the first HSM that responds')
-    .requiredOption('--path <file>', 'a new file; the public key goes into FILE.pem', parsePath)
-    .option('--first <sequence>', 'start at this entry', sequence, 1));
+const defineCommand = (audit: Command) =>
+  addLoginOptions(
+    audit
+      .command('save')
+      .description('save the signed audit log and the public key of the first HSM that responds')
+      .requiredOption('--path <file>', 'a new file; the public key goes into FILE.pem', parsePath)
+      .option('--first <sequence>', 'start at this entry', sequence, 1),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,4 +1,3 @@
-import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { spkiOfPem } from '../../../base/crypto/public-key.ts';
 import {
@@ -10,13 +9,12 @@ import {
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { addProfileOptions } from '../../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import type { OptionsOf } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { addServerOptions } from '../../program.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
 import { compareHeads, readHeads } from './heads.ts';
-
-
 
 const problems: Readonly<Record<AuditProblem['problem'], string>> = {
   form: 'is not an audit log entry',
@@ -25,12 +23,23 @@ const problems: Readonly<Record<AuditProblem['problem'], string>> = {
   signature: 'is not signed by the HSM',
 };
 
-const defineCommand = (audit: Command) => addServerOptions(addProfileOptions(audit
-    .command('verify')
-    .argument('<file>', 'what `audit save` wrote', parsePath)
-    .description('check a saved audit log without any HSM: no gap, no altered entry, each signed by the HSM')
-    .requiredOption('--public-key <file>', 'the HSM’s public key (PEM), from a source you trust', parsePath)
-    .option('--journal', 'also compare it with the heads that the server recorded in your account’s log')));
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('verify')
+        .argument('<file>', 'what `audit save` wrote', parsePath)
+        .description(
+          'check a saved audit log without any HSM: no gap, no altered entry, each signed by the HSM',
+        )
+        .requiredOption(
+          '--public-key <file>',
+          'the HSM’s public key (PEM), from a source you trust',
+          parsePath,
+        )
+        .option('--journal', 'also compare it with the heads that the server recorded in your account’s log'),
+    ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,8 +1,8 @@
-import { type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
 import { type Certification, expiryOf } from '../../../keys/hsm/protocol/chain.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import type { OptionsOf } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { replaceSavedAnchor } from '../cluster-profile.ts';
@@ -10,27 +10,28 @@ import { readInput, writeNewFile } from '../files.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { readAnchor } from '../selection.ts';
 
-
-
-const defineCommand = (certificate: Command) => addLoginOptions(certificate
-    .command('renew')
-    .description(
-      'replace the cluster’s certificate or its CA, before or after they expire, with all HSMs active',
-    )
-    .option(
-      '--signed-cert <file>',
-      'your CA’s new certificate for the key and subject that `certificate show` has',
-      parsePath,
-    )
-    .option('--new-trust-anchor <file>', 'the certificate of that CA, if it has changed', parsePath)
-    .addOption(
-      new Option(
-        '--create-ca <file>',
-        'instead, sign with a new CA that never expires; keep only its certificate, in this file',
+const defineCommand = (certificate: Command) =>
+  addLoginOptions(
+    certificate
+      .command('renew')
+      .description(
+        'replace the cluster’s certificate or its CA, before or after they expire, with all HSMs active',
       )
-        .argParser(parsePath)
-        .conflicts(['signedCert', 'newTrustAnchor']),
-    ));
+      .option(
+        '--signed-cert <file>',
+        'your CA’s new certificate for the key and subject that `certificate show` has',
+        parsePath,
+      )
+      .option('--new-trust-anchor <file>', 'the certificate of that CA, if it has changed', parsePath)
+      .addOption(
+        new Option(
+          '--create-ca <file>',
+          'instead, sign with a new CA that never expires; keep only its certificate, in this file',
+        )
+          .argParser(parsePath)
+          .conflicts(['signedCert', 'newTrustAnchor']),
+      ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -1,20 +1,21 @@
-import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import type { OptionsOf } from '../../options.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addStateAdvice, connectToHsm } from '../connect.ts';
 import { addLoginOptions, type Credentials, credentials, login } from '../login.ts';
 import { type Target, targetsOf } from '../selection.ts';
 import { unconfirmed, zeroizeOne } from '../zeroize.ts';
 
-
-
-const defineCommand = (cluster: Command) => addLoginOptions(cluster
-    .command('zeroize')
-    .description(
-      'erase every HSM of the cluster: all of them have to be selected, by --cluster-id or one --hsm each',
-    )
-    .option('--yes', 'erase them'));
+const defineCommand = (cluster: Command) =>
+  addLoginOptions(
+    cluster
+      .command('zeroize')
+      .description(
+        'erase every HSM of the cluster: all of them have to be selected, by --cluster-id or one --hsm each',
+      )
+      .option('--yes', 'erase them'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

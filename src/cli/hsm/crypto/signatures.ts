@@ -1,10 +1,11 @@
 /** `crypto sign` and `crypto verify`, which take the same options. */
-import { optionGroup, onlyIf, type OptionsOf } from '../../options.ts';
+
 import { hash as digestOf } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { hashes, mechanisms, type Scheme } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { Failure } from '../../failure.ts';
+import { type OptionsOf, onlyIf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { addDataOptions, readData } from '../data.ts';
@@ -14,8 +15,6 @@ import { addHashOption, addMgfOption, hashParameters } from '../key/mechanisms.t
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 
-
-
 const commands = [
   { name: 'ecdsa', scheme: 'ecdsa', description: 'ECDSA; a signature is r || s' },
   { name: 'rsa-pkcs', scheme: 'pkcs1', description: 'RSASSA-PKCS1-v1_5' },
@@ -23,17 +22,23 @@ const commands = [
   { name: 'ed25519', scheme: 'eddsa', description: 'Ed25519, of a message of up to 512 KiB' },
 ] as const;
 
-const addDigestOptions = optionGroup((command) => addHashOption(command).addOption(
-      new Option('--data-type <type>', 'whether the data are hashed already')
-        .choices(['raw', 'digest'])
-        .default('raw'),
-    ));
+const addDigestOptions = optionGroup((command) =>
+  addHashOption(command).addOption(
+    new Option('--data-type <type>', 'whether the data are hashed already')
+      .choices(['raw', 'digest'])
+      .default('raw'),
+  ),
+);
 
-const addPssOptions = optionGroup((command) => addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount));
+const addPssOptions = optionGroup((command) =>
+  addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount),
+);
 
-const addSignatureOptions = optionGroup((command) => command
-      .option('--signature <base64>', 'the signature, in base64')
-      .option('--signature-path <file>', 'the signature, in a file', parsePath));
+const addSignatureOptions = optionGroup((command) =>
+  command
+    .option('--signature <base64>', 'the signature, in base64')
+    .option('--signature-path <file>', 'the signature, in a file', parsePath),
+);
 
 type Options = OptionsOf<typeof addCommand>;
 
@@ -82,7 +87,10 @@ async function sign(scheme: Scheme, options: Options): Promise<Answer> {
   });
 }
 
-async function verify(scheme: Scheme, options: Options & OptionsOf<typeof addSignatureOptions>): Promise<Answer> {
+async function verify(
+  scheme: Scheme,
+  options: Options & OptionsOf<typeof addSignatureOptions>,
+): Promise<Answer> {
   const request = await requestOf(scheme, options);
   const signature = await readData('--signature', options.signature, options.signaturePath);
   await withUserSession(options, async ({ connection }) => {

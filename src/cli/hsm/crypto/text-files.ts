@@ -1,14 +1,13 @@
 /** The input and output of `lockholm hsm crypto`. */
-import { optionGroup, type OptionsOf } from '../../options.ts';
+
 import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { readInput } from '../files.ts';
 import { filterOption } from '../key/key-filter.ts';
 import type { LoginOptions } from '../login.ts';
 import { STDIN } from '../secrets.ts';
-
-
 
 /** Adds the options for the key, the input, the output and the additional authenticated data (AAD). */
 export const addTextOptions = optionGroup((command) =>
@@ -17,7 +16,8 @@ export const addTextOptions = optionGroup((command) =>
     .option('--in <file>', 'the input file; - is standard input', parsePath, STDIN)
     .option('--out <file>', 'the output file; - is standard output', parsePath, STDIN)
     .option('--aad <text>', 'additional authenticated data: not secret, and required again to decrypt')
-    .option('--aad-file <file>', 'read the additional authenticated data from a file', parsePath));
+    .option('--aad-file <file>', 'read the additional authenticated data from a file', parsePath),
+);
 
 export type TextOptions = LoginOptions & OptionsOf<typeof addTextOptions>;
 

@@ -11,8 +11,6 @@ import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { readPin } from './login.ts';
 
-
-
 export function registerDeviceCheck(device: Command): void {
   const command = device
     .command('check')

@@ -6,8 +6,6 @@ import { writeReceipt } from '../receipt/file.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
-
-
 export function registerDelete(key: Command): void {
   const command = key
     .command('delete')

@@ -1,9 +1,9 @@
-import { addExportOptions } from './export-options.ts';
-import { type Command } from 'commander';
+import type { Command } from 'commander';
 import { Failure } from '../../failure.ts';
 import { parseAlias } from '../../key/alias.ts';
 import { printNotice } from '../../output.ts';
 import { ask } from '../prompt.ts';
+import { addExportOptions } from './export-options.ts';
 import { exportWarning } from './export-warning.ts';
 
 export function registerExportToKms(key: Command): void {
@@ -13,15 +13,13 @@ export function registerExportToKms(key: Command): void {
     .description(
       'copy an extractable key into KMS, where the HSMs no longer protect it: docs/use/hsm-to-kms.md',
     );
-  addExportOptions(command).action(
-    async (alias, options) => {
-      printNotice(exportWarning());
-      const answer = options.yes
-        ? 'yes'
-        : await ask('Export the key? (yes or no) ', 'Nothing was exported. To accept this, add --yes.');
-      if (answer.trim() !== 'yes') throw new Failure('Nothing was exported.');
-      // The other commands of the group do not need the client of KMS, which is slow to load.
-      await (await import('./kms-export.ts')).exportToKms(alias, options);
-    },
-  );
+  addExportOptions(command).action(async (alias, options) => {
+    printNotice(exportWarning());
+    const answer = options.yes
+      ? 'yes'
+      : await ask('Export the key? (yes or no) ', 'Nothing was exported. To accept this, add --yes.');
+    if (answer.trim() !== 'yes') throw new Failure('Nothing was exported.');
+    // The other commands of the group do not need the client of KMS, which is slow to load.
+    await (await import('./kms-export.ts')).exportToKms(alias, options);
+  });
 }

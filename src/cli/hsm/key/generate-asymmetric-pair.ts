@@ -1,8 +1,8 @@
-import { optionGroup, namesOf, type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import { takeRandom } from '../../../base/crypto/random-pool.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../../options.ts';
 import { print } from '../../output.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
@@ -23,20 +23,16 @@ export function registerGenerateAsymmetricPair(key: Command): void {
     .option('--modulus-size-bits <bits>', '2048 to 4096, in steps of 256', parseCount, 2048)
     .option('--public-exponent <number>', 'an odd number, at least 65537', parseCount, 65_537)
     .addOption(templateOption('unwrap'));
-  setAnswerAction(
-    addPairOptions(rsa),
-    (options) =>
-      generate(options, CKM.RSA_PKCS_KEY_PAIR_GEN, {
-        MODULUS_BITS: options.modulusSizeBits,
-        PUBLIC_EXPONENT: options.publicExponent,
-      }),
+  setAnswerAction(addPairOptions(rsa), (options) =>
+    generate(options, CKM.RSA_PKCS_KEY_PAIR_GEN, {
+      MODULUS_BITS: options.modulusSizeBits,
+      PUBLIC_EXPONENT: options.publicExponent,
+    }),
   );
   const ec = group
     .command('ec')
     .description('generate a key pair on an elliptic curve')
-    .addOption(
-      new Option('--curve <name>', 'the curve').choices(namesOf(curveNames)).makeOptionMandatory(),
-    )
+    .addOption(new Option('--curve <name>', 'the curve').choices(namesOf(curveNames)).makeOptionMandatory())
     .addOption(templateOption('derive'));
   setAnswerAction(addPairOptions(ec), (options) =>
     generate(options, options.curve === 'ed25519' ? CKM.EC_EDWARDS_KEY_PAIR_GEN : CKM.EC_KEY_PAIR_GEN, {
@@ -55,7 +51,8 @@ const addPairOptions = optionGroup((command) =>
       )
       .addOption(attributesOption('--public-attributes', 'the public key'))
       .addOption(attributesOption('--private-attributes', 'the private key')),
-  ));
+  ),
+);
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
   const { publicAttributes, privateAttributes } = options;

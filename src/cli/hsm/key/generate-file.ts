@@ -7,8 +7,6 @@ import { writeOutput } from '../files.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 
-
-
 export function registerGenerateFile(key: Command): void {
   const command = key
     .command('generate-file')

@@ -1,14 +1,12 @@
-import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
+import type { OptionsOf } from '../../options.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 import { describeKey, keyAnswer } from './describe.ts';
 import { addNewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
-
-
 
 const DEFAULT_LENGTH = 32;
 const kinds = [
@@ -21,10 +19,15 @@ const kinds = [
   },
 ] as const;
 
-const defineCommand = (group: Command, { name, what, lengths }: (typeof kinds)[number]) => addLoginOptions(addNewKeyOptions(group
-      .command(name)
-      .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
-      .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH)));
+const defineCommand = (group: Command, { name, what, lengths }: (typeof kinds)[number]) =>
+  addLoginOptions(
+    addNewKeyOptions(
+      group
+        .command(name)
+        .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
+        .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH),
+    ),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -12,8 +12,6 @@ import { attributesOption, curveNames } from './attributes.ts';
 import { describeKey, keyAnswer } from './describe.ts';
 import { storedTemplate } from './new-key.ts';
 
-
-
 export function registerImport(key: Command): void {
   const group = key.command('import').description('import a public key');
   const command = group

@@ -1,5 +1,5 @@
 /** Wraps a key of the HSMs for KMS, and imports it there. */
-import { type ExportOptions } from './export-options.ts';
+
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { KeySpec, KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -16,9 +16,8 @@ import { readState, statePath, writeState } from '../../user-state.ts';
 import { localClusters } from '../cluster-profile.ts';
 import { type HsmSession, withUserSession } from '../login.ts';
 import { type KeyInfo, keyReference } from './describe.ts';
+import type { ExportOptions } from './export-options.ts';
 import { findOne, hasAttribute } from './key-filter.ts';
-
-
 
 /** Bytes are in base64, and `validTo` is the token's expiry in ms since the epoch. */
 interface WrappedKey {

@@ -6,8 +6,6 @@ import { parseCount } from '../number.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
 import { filterOption, findKeys } from './key-filter.ts';
 
-
-
 const lostRuleWarning = (references: readonly string[]): string =>
   `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
 that they unwrap or derive, may come back weaker: ${references.join(' ')}

@@ -1,5 +1,5 @@
 /** Options of commands that create a key. */
-import { optionGroup, type OptionsOf } from '../../options.ts';
+
 import { Option } from 'commander';
 import {
   type AttributeValues,
@@ -10,11 +10,10 @@ import {
 import { keyUsages } from '../../../keys/hsm/protocol/values.ts';
 import { CKK } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { type OptionsOf, optionGroup } from '../../options.ts';
 import { attributesOption, parseAttribute } from './attributes.ts';
 
 export type TemplateOptions = Partial<Record<`${'unwrap' | 'derive'}Template`, AttributeValues>>;
-
-
 
 const usages = keyUsages.filter((usage) => usage !== 'public');
 
@@ -57,7 +56,8 @@ export const addNewKeyOptions = optionGroup((command) =>
     .option('--extractable', 'allow exporting the key, wrapped under another key', false)
     .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)')
     .addOption(attributesOption('--attributes', 'the key'))
-    .addOption(templateOption('unwrap')));
+    .addOption(templateOption('unwrap')),
+);
 
 export type NewKeyOptions = OptionsOf<typeof addNewKeyOptions>;
 

@@ -9,8 +9,6 @@ import { addLoginOptions, withUserSession } from '../login.ts';
 import { readExport } from '../receipt/read.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
-
-
 export function registerReceipts(key: Command): void {
   const command = key
     .command('receipts')

@@ -1,7 +1,7 @@
-import { type OptionsOf } from '../../options.ts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { type AttributeValues, type Template, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import type { OptionsOf } from '../../options.ts';
 import { printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
@@ -9,14 +9,15 @@ import { parseAttribute, showAttributes, templateText } from './attributes.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
-
-
-const defineCommand = (key: Command) => addLoginOptions(key
-    .command('set-attribute')
-    .description('change an attribute of a key that you own; only an administrator sets `trusted`')
-    .addOption(filterOption('--filter').makeOptionMandatory())
-    .requiredOption('--name <name>', 'the attribute, such as label or extractable')
-    .requiredOption('--value <value>', 'its new value'));
+const defineCommand = (key: Command) =>
+  addLoginOptions(
+    key
+      .command('set-attribute')
+      .description('change an attribute of a key that you own; only an administrator sets `trusted`')
+      .addOption(filterOption('--filter').makeOptionMandatory())
+      .requiredOption('--name <name>', 'the attribute, such as label or extractable')
+      .requiredOption('--value <value>', 'its new value'),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

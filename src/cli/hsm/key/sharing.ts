@@ -5,7 +5,6 @@ import { requireRole, roleOption } from '../roles.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
-
 export interface Sharing {
   readonly name: 'share' | 'unshare';
   readonly message: 'shareKey' | 'unshareKey';

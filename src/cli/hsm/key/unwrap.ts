@@ -1,10 +1,10 @@
-import { namesOf, optionGroup, type OptionsOf } from '../../options.ts';
 import { type Command, Option } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { type Mechanism, wrapMechanismsByName } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { wrapMechanisms } from '../../../keys/hsm/protocol/values.ts';
 import { CKK, CKO } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addDataOptions, readData } from '../data.ts';
@@ -14,8 +14,6 @@ import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 import { registerWrappings } from './mechanisms.ts';
 import { addNewKeyOptions, newKeyFields, newKeyTemplate, templateOption } from './new-key.ts';
 
-
-
 const typeClasses = {
   aes: { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES },
   'generic-secret': { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.GENERIC_SECRET },
@@ -24,16 +22,17 @@ const typeClasses = {
   'ed25519-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC_EDWARDS },
 } as const;
 
-const addUnwrapOptions = optionGroup((command) => { const withOwn =     command
-      .addOption(filterOption('--filter', 'the key that unwraps it'))
-      .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
-      .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
-      .addOption(
-        new Option('--key-type-class <type>', 'what was wrapped')
-          .choices(namesOf(typeClasses))
-          .default('aes'),
-      )
-      .addOption(templateOption('derive')); return addDataOptions(addLoginOptions(addNewKeyOptions(withOwn)), 'the wrapped key'); });
+const addUnwrapOptions = optionGroup((command) => {
+  const withOwn = command
+    .addOption(filterOption('--filter', 'the key that unwraps it'))
+    .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
+    .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
+    .addOption(
+      new Option('--key-type-class <type>', 'what was wrapped').choices(namesOf(typeClasses)).default('aes'),
+    )
+    .addOption(templateOption('derive'));
+  return addDataOptions(addLoginOptions(addNewKeyOptions(withOwn)), 'the wrapped key');
+});
 
 type Options = OptionsOf<typeof addUnwrapOptions>;
 
@@ -42,29 +41,26 @@ export function registerUnwrap(key: Command): void {
     .command('unwrap')
     .description('import a wrapped key; it is recorded as having existed outside the HSMs');
   registerWrappings(group, (command, mechanismOf) => {
-    setAnswerAction(
-      addUnwrapOptions(command),
-      async (options) => {
-        const filter = options.filter ?? options.wrappingFilter;
-        if (filter === undefined)
-          throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
-        const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
-        return withUserSession(options, async ({ connection }) => {
-          const { handle: wrappingHandle } = await findOne(
-            connection,
-            filter,
-            'wrapping key',
-            hasAttribute('unwrap'),
-          );
-          const handle = await unwrap(
-            connection,
-            { wrapped, wrappingHandle, mechanism: mechanismOf(options) },
-            options,
-          );
-          return keyAnswer(await describeKey(connection, handle));
-        });
-      },
-    );
+    setAnswerAction(addUnwrapOptions(command), async (options) => {
+      const filter = options.filter ?? options.wrappingFilter;
+      if (filter === undefined)
+        throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
+      const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
+      return withUserSession(options, async ({ connection }) => {
+        const { handle: wrappingHandle } = await findOne(
+          connection,
+          filter,
+          'wrapping key',
+          hasAttribute('unwrap'),
+        );
+        const handle = await unwrap(
+          connection,
+          { wrapped, wrappingHandle, mechanism: mechanismOf(options) },
+          options,
+        );
+        return keyAnswer(await describeKey(connection, handle));
+      });
+    });
   });
 }
 

@@ -1,6 +1,6 @@
-import { optionGroup, type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { type OptionsOf, optionGroup } from '../../options.ts';
 import { printNotice, quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
@@ -12,16 +12,18 @@ import { exportWarning } from './export-warning.ts';
 import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 import { registerWrappings } from './mechanisms.ts';
 
-
-
-const addWrapOptions = optionGroup((command) => addLoginOptions(    command
+const addWrapOptions = optionGroup((command) =>
+  addLoginOptions(
+    command
       .addOption(filterOption('--payload-filter', 'the key to wrap').makeOptionMandatory())
       .addOption(filterOption('--wrapping-filter', 'the key to wrap it under').makeOptionMandatory())
       .option(
         '--path <file>',
         'a new file for the wrapped key; the receipt goes into FILE.receipt (default: print it in base64)',
         parsePath,
-      )));
+      ),
+  ),
+);
 
 type Options = OptionsOf<typeof addWrapOptions>;
 

@@ -1,6 +1,5 @@
 /** `lockholm hsm host --profile`: adds this machine to an account at each start, so that a new address or key follows. */
 
-import { type AddOptions } from './options.ts';
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -17,8 +16,7 @@ import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import { ignoreError } from '../../task.ts';
-
-
+import type { AddOptions } from './options.ts';
 
 /** The steps of `--restore` around the addition of the machine. */
 export interface Replacement {

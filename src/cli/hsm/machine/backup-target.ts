@@ -1,6 +1,5 @@
 /** Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice. */
 
-import { type AddOptions, type RecoveryOptions } from './options.ts';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,6 +13,7 @@ import {
   RECOVERY_KEY_FILE,
   readRecoveryKey,
 } from '../recovery-key.ts';
+import type { AddOptions, RecoveryOptions } from './options.ts';
 
 export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 

@@ -1,13 +1,15 @@
 /** The options of `lockholm hsm host`, other than its settings. */
-import { optionGroup, setElsewhere, type OptionsOf } from '../../options.ts';
-import { OWN_HARDWARE } from '../../../custody/laws.ts';
+
 import { Option } from 'commander';
+import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 
 const withSettings = setElsewhere<{ data: string; listen?: string }>();
 
 /** Adds the options with which a machine registers itself in an account. */
-export const addRegistrationOptions = optionGroup((command) => withSettings(command)
+export const addRegistrationOptions = optionGroup((command) =>
+  withSettings(command)
     .option(
       '--profile <name>',
       'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
@@ -21,7 +23,8 @@ export const addRegistrationOptions = optionGroup((command) => withSettings(comm
     .option(
       '--zones <zones>',
       'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
-    ));
+    ),
+);
 
 export type AddOptions = OptionsOf<typeof addRegistrationOptions>;
 
@@ -51,6 +54,7 @@ export const addRecoveryOptions = optionGroup((command) =>
       'with --restore: use the backups in this folder instead of the server’s',
       parsePath,
     )
-    .option('--yes', 'with --restore: do not ask'));
+    .option('--yes', 'with --restore: do not ask'),
+);
 
 export type RecoveryOptions = OptionsOf<typeof addRecoveryOptions>;

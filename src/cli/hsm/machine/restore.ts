@@ -1,5 +1,5 @@
 /** `lockholm hsm host --restore`: this machine takes the place of a lost one, with all of its clusters. */
-import { type AddOptions, type RecoveryOptions } from './options.ts';
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -26,6 +26,7 @@ import { secretsFolderOf } from '../../key-store/secrets.ts';
 import { showStep } from '../../task.ts';
 import { createPrivateFolder } from '../../user-state.ts';
 import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
+import type { AddOptions, RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
 

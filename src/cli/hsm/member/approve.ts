@@ -1,9 +1,9 @@
-import { type OptionsOf } from '../../options.ts';
 import type { Command } from 'commander';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import type { OptionsOf } from '../../options.ts';
 import { adviseOnError } from '../advice.ts';
 import { setAnswerAction } from '../answer.ts';
 import { rememberHsm } from '../cluster-profile.ts';
@@ -13,14 +13,15 @@ import { ask } from '../prompt.ts';
 import { parseAddress, readAnchor, type Target, targetsOf } from '../selection.ts';
 import { fetchUnverifiedIdentity } from '../unverified-identity.ts';
 
-
-
-const defineCommand = (member: Command) => addLoginOptions(member
-    .command('approve')
-    .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
-    .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
-    .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
-    .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint));
+const defineCommand = (member: Command) =>
+  addLoginOptions(
+    member
+      .command('approve')
+      .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
+      .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
+      .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
+      .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint),
+  );
 
 type Options = OptionsOf<typeof defineCommand>;
 

@@ -7,8 +7,6 @@ import { fingerprint } from '../fingerprint.ts';
 import { readAnchor, trustAnchorOption } from '../selection.ts';
 import { readVerifiedReceipt } from './read.ts';
 
-
-
 export function registerVerify(receipt: Command): void {
   const command = receipt
     .command('verify')

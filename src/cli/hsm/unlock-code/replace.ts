@@ -14,8 +14,6 @@ import { recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 
-
-
 export function registerReplace(unlockCode: Command): void {
   const command = unlockCode
     .command('replace')

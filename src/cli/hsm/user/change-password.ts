@@ -5,8 +5,6 @@ import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { requireRole, roleOption } from '../roles.ts';
 
-
-
 export function registerChangePassword(user: Command): void {
   const command = user
     .command('change-password')

@@ -5,8 +5,6 @@ import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { assignableRoles } from '../roles.ts';
 
-
-
 export function registerCreate(user: Command): void {
   const command = user
     .command('create')

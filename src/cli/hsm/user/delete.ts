@@ -3,8 +3,6 @@ import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
 
-
-
 export function registerDelete(user: Command): void {
   const command = user
     .command('delete')
