@@ -1,18 +1,13 @@
 /** The keys that a user trusts when verifying a log or a report. */
 
 import { TlogError } from '../../base/tlog/merkle.ts';
-import type { VerifierKey } from '../../base/tlog/note.ts';
+import type { Trust } from '../../verify/log/trust.ts';
 import { Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';
 
 export const UNPINNED =
   'This key came with the evidence. Compare it with the server’s, or give it with --key.';
-
-export interface Trust {
-  readonly key: VerifierKey | undefined;
-  readonly witnesses: readonly VerifierKey[];
-}
 
 export const addTrustOptions = optionGroup((command) =>
   command

@@ -9,17 +9,17 @@ import { TileTree } from '../../base/tlog/tiles.ts';
 import { HistoryFile } from '../../server/log/history/history-file.ts';
 import { requireExtendsSeen } from '../../server/log/tree/stored-tree.ts';
 import { JournalError } from '../../server/platform/audit/contract.ts';
-import { isOwnEvent, parseBody } from '../../server/platform/audit/entry.ts';
-import { JOURNAL_GAP } from '../../server/platform/audit/lockholm-event.ts';
 import { headOf } from '../../server/platform/audit/tree-rows.ts';
 import { RowError } from '../../server/platform/database/rows-contract.ts';
-import { parseEntry, verifyEntries } from '../../verify/log/verify.ts';
+import { isOwnEvent, JOURNAL_GAP, parseBody } from '../../verify/log/entry.ts';
+import { parseEntry, verifyEntries } from '../../verify/log/whole-log.ts';
+import { requireCosignatures } from '../../verify/log/witnesses.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../output.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
-import { checkWitnesses, EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
+import { EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
 import { parseTrust } from './trust.ts';
 import { addVerifyOptions, type VerifyOptions } from './verify-options.ts';
@@ -99,7 +99,7 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
-  const approvals = new (await import('../../verify/approvals/approvals.ts')).ApprovalCheck(
+  const approvals = new (await import('../../verify/approvals/replay.ts')).ApprovalCheck(
     checkpoint,
     log.rules ? [log.rules] : [],
   );
@@ -135,7 +135,7 @@ async function verifyLog(
   const seen = heads?.[checkpoint.origin];
   if (seen !== undefined && log.record !== undefined)
     await requireExtendsSeen(await TileTree.open(headOf(log.record), first, log.readTile), seen);
-  const Witnesses = checkWitnesses(checkpoint.note, witnesses);
+  const Witnesses = requireCosignatures(checkpoint.note, witnesses);
   if (isNewlyAccepted)
     printNotice(
       `WARNING: At ${accepted.at(-1)} rows that contradicted the audit log were accepted. Revoked access may work again.`,
@@ -167,7 +167,7 @@ function describeGap(facts: unknown): string {
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
-  const { approvalLine } = await import('../../verify/approvals/approvals.ts');
+  const { approvalLine } = await import('../../verify/approvals/replay.ts');
   const { Extends, Times, Witnesses } = result;
   const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
   printFacts([

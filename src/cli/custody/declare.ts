@@ -77,7 +77,7 @@ const defineCommand = (custody: Command) =>
 type Given = OptionsOf<typeof defineCommand, keyof Answers>;
 
 /** This command finds the data folder itself. */
-type Options = Omit<Given, 'data'> & Partial<Pick<Given, 'data'>>;
+type Options = Answers & Omit<Given, 'data' | keyof Answers> & Partial<Pick<Given, 'data'>>;
 
 export function registerDeclare(custody: Command): void {
   defineCommand(custody).action((options) => declare(options, process.env));

@@ -93,7 +93,10 @@ function parseFailIf(text: string): Condition {
   }
 }
 
-async function fetchReport(options: Omit<Options, 'failIf'>, subject: string | undefined): Promise<Report> {
+async function fetchReport(
+  options: CustodyOptions & Pick<Options, 'signed'>,
+  subject: string | undefined,
+): Promise<Report> {
   const line = progressLine();
   const pages: Report[] = [];
   const answers: ReportCustodyResponse[] = [];
