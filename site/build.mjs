@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { preview } from 'vite';
 import { build } from 'vitepress';
-import { main } from '../tools/project.mjs';
+import { main } from '../tools/bootstrap/project.mjs';
 import { collectPages } from './pages.mjs';
 
 const root = import.meta.dirname;

@@ -1,7 +1,7 @@
 /** Draws each Graphviz file of docs/images/ as an SVG file beside it. */
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { instance } from '@viz-js/viz';
-import { inRoot, root } from '../tools/project.mjs';
+import { inRoot, root } from '../tools/bootstrap/project.mjs';
 
 const graphviz = await instance();
 for (const source of globSync('docs/images/*.dot', { cwd: root })) {

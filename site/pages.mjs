@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { Failure, inRoot } from '../tools/project.mjs';
+import { Failure, inRoot } from '../tools/bootstrap/project.mjs';
 
 /** Matches code, which stays as it is, or else a comment or a relative link. */
 const MARKUP = /^ *```.*?^ *```|`[^`]+`|(<!--.*?-->)|\]\((?!\w+:)([^)#\s]*)(?:#([^)]*))?\)/gms;

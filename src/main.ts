@@ -183,7 +183,7 @@ async function programFor(words: readonly string[]): Promise<Command> {
   return program;
 }
 
-/** tools/generate-commands.ts reads the tree of commands from this. */
+/** tools/generate/commands.ts reads the tree of commands from this. */
 export const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
 resolveAccountNames(program);

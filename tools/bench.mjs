@@ -1,6 +1,6 @@
 /** npm run bench: installs if needed, then runs the benchmarks on the pinned Node. See bench/main.ts for options. */
-import { ensureInstalled } from './install.mjs';
-import { inRoot, main, pinnedNode, run } from './project.mjs';
+import { ensureInstalled } from './bootstrap/install.mjs';
+import { inRoot, main, pinnedNode, run } from './bootstrap/project.mjs';
 
 await main(async () => {
   await ensureInstalled();

@@ -2,9 +2,9 @@
  * npm run cluster: installs if needed, then runs PostgreSQL, an object store and three nodes (docs/try/cluster.md).
  * `-- --drill` kills a node under load, and reports what was lost.
  */
-import { runInForeground } from './foreground.mjs';
-import { ensureInstalled } from './install.mjs';
-import { inRoot, main } from './project.mjs';
+import { runInForeground } from './bootstrap/foreground.mjs';
+import { ensureInstalled } from './bootstrap/install.mjs';
+import { inRoot, main } from './bootstrap/project.mjs';
 
 await main(async () => {
   await ensureInstalled();

@@ -9,7 +9,7 @@ export const moto: Contender = {
   about: "moto's server (PyPI): checks no signature, keeps nothing",
   install: () =>
     runToEnd(process.execPath, [
-      projectPath('tools', 'python-venv.mjs'),
+      projectPath('tools/test/python-venv.ts'),
       venv,
       benchPath('requirements.txt'),
     ]),

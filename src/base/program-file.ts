@@ -1,6 +1,6 @@
 /**
  * Locates the entry points of Lockholm's processes and threads. In a clone they are TypeScript files. The published
- * package has one JavaScript file for each, with common code in `shared/` (tools/build.mjs).
+ * package has one JavaScript file for each, with common code in `shared/` (tools/release/build.ts).
  */
 import { extname, join } from 'node:path';
 

@@ -15,7 +15,7 @@ await requirePrograms('script');
 const data = mkdtempSync(join(tmpdir(), 'lockholm-up-'));
 after(() => rmSync(data, { recursive: true }));
 const args = ['--data', data, '--listen', '127.0.0.1:0', '--console-listen', '127.0.0.1:0'];
-const up = [process.execPath, join(import.meta.dirname, '..', '..', 'tools', 'up.mjs'), ...args];
+const up = [process.execPath, join(import.meta.dirname, '../../tools/bootstrap/up.mjs'), ...args];
 
 /** Resolves with the output so far, once it matches. */
 function outputUntil(child: ChildProcessWithoutNullStreams, pattern: RegExp): Promise<string> {

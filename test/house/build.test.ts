@@ -29,7 +29,7 @@ const filesOf = (path: string, ending: string) =>
     .sort();
 
 test('the build has every program and migration, and runs', () => {
-  execFileSync(process.execPath, [join(root, 'tools', 'build.mjs'), dist], { stdio: 'pipe' });
+  execFileSync(process.execPath, [join(root, 'tools/release/build.ts'), dist], { stdio: 'pipe' });
   writeFileSync(join(folder, 'package.json'), readFileSync(join(root, 'package.json')));
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   for (const name of programs) assert.ok(existsSync(join(dist, `${name}.js`)), name);

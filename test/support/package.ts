@@ -29,7 +29,7 @@ export async function builtPackage(): Promise<string> {
   if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== sources) {
     rmSync(folder, { recursive: true, force: true });
     await execute(process.execPath, [
-      join(root, 'tools', 'package.mjs'),
+      join(root, 'tools/release/package.ts'),
       '--out',
       folder,
       '--compression',

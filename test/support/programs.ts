@@ -112,7 +112,7 @@ const sources = {
   prlimit: { command: 'apt-get install util-linux' },
   prometheus: { command: 'apt-get install prometheus' },
   promtool: { command: 'apt-get install prometheus' },
-  /** Python with test/requirements.txt, which includes the `aws` command. tools/test-clients.mjs installs them. */
+  /** Python with test/requirements.txt, which includes the `aws` command. tools/test/clients.ts installs them. */
   'python-clients': {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     file: join(cache, 'venv', '.installed-requirements'),
@@ -280,7 +280,7 @@ export const inVenv = (name: Program, program: string): string => join(cache, na
 
 /** Only one test file may need the program, because two would install into the same folder. */
 function installFromPip(name: string, requirements: string): boolean {
-  const args = [join('tools', 'python-venv.mjs'), join(cache, name), requirements];
+  const args = [join('tools/test/python-venv.ts'), join(cache, name), requirements];
   const cwd = join(import.meta.dirname, '..', '..');
   return spawnSync(process.execPath, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
 }

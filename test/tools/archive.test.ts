@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { unpackTar } from 'modern-tar';
 
-const tool = join(import.meta.dirname, '..', '..', 'tools', 'archive.mjs');
+const tool = join(import.meta.dirname, '../../tools/release/archive.ts');
 
 test("an archive does not depend on the builder's folder, umask, time zone or file times", async (t) => {
   const pack = (names: string[], umask: number, time: number, TZ: string): Buffer => {

@@ -48,14 +48,14 @@ export class Clone {
     return readFileSync(join(this.path, 'npm-calls'), 'utf8').trimEnd().split('\n');
   }
 
-  /** Starts tools/up.mjs as `npm run up` would. */
+  /** Starts tools/bootstrap/up.mjs as `npm run up` would. */
   up(...args: readonly string[]): ChildProcessWithoutNullStreams {
-    return this.#spawn(process.execPath, [join(this.path, 'tools', 'up.mjs'), ...args]);
+    return this.#spawn(process.execPath, [join(this.path, 'tools/bootstrap/up.mjs'), ...args]);
   }
 
-  /** Likewise tools/tour.mjs. */
+  /** Likewise tools/bootstrap/launch.mjs. */
   tour(...args: readonly string[]): ChildProcessWithoutNullStreams {
-    return this.#spawn(process.execPath, [join(this.path, 'tools', 'tour.mjs'), ...args]);
+    return this.#spawn(process.execPath, [join(this.path, 'tools/bootstrap/launch.mjs'), ...args]);
   }
 
   /** As `up`, by a shell in between that does not pass on signals, as npm does it. */
@@ -64,7 +64,7 @@ export class Clone {
       '-c',
       '"$0" "$1"; exit $?',
       process.execPath,
-      join(this.path, 'tools', 'up.mjs'),
+      join(this.path, 'tools/bootstrap/up.mjs'),
     ]);
   }
 

@@ -35,7 +35,7 @@ afterEach(() => clone.remove());
 
 /** Returns what is wrong with the generated files, or undefined. */
 async function check(): Promise<string | undefined> {
-  const module = pathToFileURL(join(clone.path, 'tools', 'generate.mjs')).href;
+  const module = pathToFileURL(join(clone.path, 'tools/generate/main.ts')).href;
   const program = `await (await import(${JSON.stringify(module)})).checkGenerated()`;
   try {
     await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program]);

@@ -35,7 +35,7 @@ async function check(npm: string): Promise<readonly string[]> {
     npm_execpath: join(clone.path, 'npm.mjs'),
     npm_node_execpath: process.execPath,
   };
-  const tool = join(clone.path, 'tools', 'node-security.mjs');
+  const tool = join(clone.path, 'tools/release/node-security.ts');
   return (await promisify(execFile)(process.execPath, [tool], { env })).stdout.trimEnd().split('\n');
 }
 

@@ -8,7 +8,7 @@ import { lockholm, type Server } from './server.ts';
 export async function offerConsole({ data, endpoint }: Server): Promise<void> {
   title('The server keeps running. Explore it in the console.');
   step('building the console, unless it is up to date');
-  await promisify(execFile)(process.execPath, [join(import.meta.dirname, '..', 'console.mjs')]);
+  await promisify(execFile)(process.execPath, [join(import.meta.dirname, '../bootstrap/console.mjs')]);
   // The API sends a browser to the console.
   const { headers } = await fetch(endpoint, { headers: { accept: 'text/html' }, redirect: 'manual' });
   line(`  The console: ${headers.get('location')}`);

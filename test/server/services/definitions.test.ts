@@ -20,7 +20,7 @@ import { tokenTables } from '../../../src/server/seal/domain-keys/token-rows.ts'
 import { services } from '../../../src/server/services/index.ts';
 import { kmsService } from '../../../src/server/services/kms/index.ts';
 import { keyResource } from '../../../src/server/services/kms/resources.ts';
-import { compatibility } from '../../../tools/generate-compatibility.ts';
+import { compatibility } from '../../../tools/generate/compatibility.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/kms.ts';
 
 const build = (row: Partial<OperationRow<null>>) => {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { operations as hsmOperations } from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import { operations } from '../../../src/base/aws/shapes/kms.ts';
-import { compatibility } from '../../../tools/generate-compatibility.ts';
-import { testedTools } from '../../../tools/tested-tools.ts';
+import { compatibility } from '../../../tools/generate/compatibility.ts';
+import { testedTools } from '../../../tools/generate/parts/tested-tools.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';
 import { validInput } from '../../support/valid-input.ts';
 

@@ -42,7 +42,7 @@ test('the example service compiles, and passes the acceptance suite', () => {
     assert.equal(status, 0, stdout + stderr);
     return stdout;
   };
-  run('tools/generate.mjs');
+  run('tools/generate/main.ts');
   run('node_modules/.bin/tsc', '--noEmit');
-  assert.match(run('tools/test.mjs', 'test/server/services/*.test.ts'), /notes:note: the tagging API/);
+  assert.match(run('tools/bootstrap/test.mjs', 'test/server/services/*.test.ts'), /notes:note: the tagging API/);
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { operations } from '../../../../src/base/aws/shapes/kms.ts';
-import { generateShapes, serviceModels } from '../../../../tools/generate-shapes.ts';
+import { generateShapes, serviceModels } from '../../../../tools/generate/shapes.ts';
 
 test("the committed shapes match the generator's output", () => {
   const models = serviceModels();

@@ -1,0 +1,78 @@
+/** npm run console: installs the console's dependencies and builds it into console/dist/, unless that is up to date. */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { ensureInstalled, ensurePackageInstalled, hasStamp } from './install.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
+
+const inConsole = (...parts) => inRoot('console', ...parts);
+export const consoleFiles = inConsole('dist');
+
+const filesIn = (folder) =>
+  readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>
+    entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)],
+  );
+
+const digestOf = (files) =>
+  files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
+
+/** The console imports the shapes and a few helpers from src/base/, and the words of src/custody/. */
+const sourceDigest = () =>
+  digestOf([
+    ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),
+    ...filesIn(inConsole('src')).sort(),
+    ...filesIn(inRoot('src/base')).sort(),
+    ...filesIn(inRoot('src/custody')).sort(),
+  ]);
+
+const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());
+
+export const ensureConsoleInstalled = () => ensurePackageInstalled('console');
+
+/** The build is moved into place when it is complete, so that a running server never reads a part of it. */
+export async function ensureConsoleBuilt() {
+  if (isConsoleBuilt()) return;
+  await ensureConsoleInstalled();
+  const digest = sourceDigest();
+  const made = `${consoleFiles}.${process.pid}`;
+  const vite = inConsole('node_modules', 'vite', 'bin', 'vite.js');
+  const { code, output } = await run(pinnedNode, [vite, 'build', inConsole(), '--outDir', made], {
+    capture: true,
+    // With another value in the builder's environment, Vite would bundle React's development build.
+    env: { NODE_ENV: 'production' },
+  });
+  if (code !== 0) throw new Failure(`The console could not be built:\n${output}`);
+  writeFileSync(join(made, '.sources'), digest);
+  rmSync(consoleFiles, { recursive: true, force: true });
+  renameSync(made, consoleFiles);
+}
+
+/** Builds the console in the background once `program` reports that it serves it. A failure does not affect `program`. */
+export function buildConsoleWhenServed(program) {
+  program.once('message', () => {
+    if (isConsoleBuilt()) return;
+    const build = spawn(pinnedNode, [inRoot('tools/bootstrap/console.mjs')], {
+      stdio: ['ignore', 'inherit', 'inherit'],
+      detached: true,
+    });
+    const stop = () => process.kill(-build.pid);
+    process.on('exit', stop);
+    build.on('exit', (code) => {
+      process.off('exit', stop);
+      console.log(
+        code === 0
+          ? 'The console is built.'
+          : 'The API works without the console. To try again: npm run console',
+      );
+    });
+  });
+}
+
+if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+  await main(async () => {
+    if (!existsSync(pinnedNode)) await ensureInstalled();
+    await ensureConsoleBuilt();
+  });
+}

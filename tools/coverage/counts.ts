@@ -1,0 +1,91 @@
+/** Reduces V8's counts, for source files and for bundles, to the points of src/ that were reached. */
+import { relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { eachMapping, TraceMap } from '@jridgewell/trace-mapping';
+import { root } from '../bootstrap/project.mjs';
+import { cached, isFunction, lineStarts, pointsOf, textOf, walk } from './source.ts';
+
+const pathOf = (url) => relative(root, fileURLToPath(url));
+
+/** Returns, for each source file in a bundle, a map from its offsets to those of the bundle. */
+function readSourceMap(url) {
+  const sources = new Map();
+  const text = textOf(`${pathOf(url)}.map`);
+  if (text === '') return sources;
+  const bundleLines = lineStarts(textOf(pathOf(url)));
+  const open = cached((source) => {
+    const path = source?.endsWith('.ts') ? pathOf(source) : '';
+    if (!path.startsWith('src/')) return undefined;
+    return { lines: lineStarts(textOf(path)), offsets: sources.getOrInsert(path, new Map()) };
+  });
+  eachMapping(new TraceMap(text, url), (mapping) => {
+    const file = open(mapping.source);
+    file?.offsets.getOrInsert(
+      file.lines[mapping.originalLine - 1] + mapping.originalColumn,
+      bundleLines[mapping.generatedLine - 1] + mapping.generatedColumn,
+    );
+  });
+  return sources;
+}
+
+/** Returns the offset of a span in its script, or undefined if the bundler dropped it. */
+function locate({ start, end }, offsets) {
+  if (!offsets) return start;
+  for (let at = start; at < end; at++) if (offsets.has(at)) return offsets.get(at);
+  return undefined;
+}
+
+/** Returns a function from V8's functions to pairs of a site and its count. A site has an offset `at` in `text`. */
+export function createReducer(text, sites) {
+  const bodies = [];
+  if (sites.length > 0)
+    walk(text, (node) => isFunction(node) && bodies.push({ start: node.body.start, end: node.end }));
+  // V8 omits functions that did not run. A site must not inherit the count of the code around its function.
+  const ownerEnds = new Uint32Array(text.length);
+  for (const { start, end } of bodies) ownerEnds.fill(end, start, end);
+  const byOwner = Map.groupBy(sites, ({ at }) => ownerEnds[at]);
+  return (functions) => {
+    const byEnd = Map.groupBy(functions, ({ ranges }) => ranges[0].endOffset);
+    return [[0, functions], ...byEnd].flatMap(([end, owners]) => {
+      const ranges = owners.flatMap((owner) => owner.ranges);
+      const count = (at) =>
+        ranges.findLast((range) => range.startOffset <= at && at < range.endOffset)?.count ?? 0;
+      return (byOwner.get(end) ?? []).map((site) => [site, count(site.at)]);
+    });
+  };
+}
+
+const reducerOf = cached((url) => {
+  const script = pathOf(url);
+  const sources = script.endsWith('.ts') ? [[script]] : [...readSourceMap(url)];
+  const sites = sources.flatMap(([path, offsets]) => {
+    const located = [];
+    // A statement that the bundler dropped, such as an inlined constant, counts as the one before it.
+    for (const point of pointsOf(path)) located.push(locate(point, offsets) ?? located[point.after]);
+    return located.map((at, index) => ({ path, index, at }));
+  });
+  return createReducer(textOf(script), sites);
+});
+
+/** Adds one of the probe's files to `totals`, which maps each source file to the counts of its points. */
+export function addCounts(totals, scripts) {
+  for (const { url, functions } of scripts)
+    for (const [{ path, index }, count] of reducerOf(url)(functions)) {
+      const counts = totals.getOrInsert(path, []);
+      counts[index] = (counts[index] ?? 0) + count;
+    }
+}
+
+/**
+ * Returns the indexes of the points that were reached. After an early return, V8 lowers the count only as far as the
+ * next `?` or `&&`, and reports the rest of the block as run. So each count is limited to that of the statement before.
+ */
+export function selectReached(points, counts) {
+  const limited = [];
+  for (const [index, { after, minus, isUncounted }] of points.entries()) {
+    if (!(index in counts)) continue;
+    const limit = limited[after] ?? counts[index];
+    limited[index] = (isUncounted ? limit : Math.min(counts[index], limit)) - (limited[minus] ?? 0);
+  }
+  return limited.flatMap((count, index) => (count > 0 ? [index] : []));
+}

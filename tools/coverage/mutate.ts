@@ -1,0 +1,120 @@
+/**
+ * npm run mutate: removes checks at random, and lists those that no test misses. It changes only a copy of the project.
+ * See docs/internals/testing.md#coverage-and-mutants.
+ */
+import { execFileSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { applyMutant, drawSample, findReaching, judge } from './mutants.ts';
+import { describeResults, readResults } from './results.ts';
+import { exitOnSignals, readArguments, runTest, withPrerequisites } from './run.ts';
+import { cached, criticalFolders, isWithin, listSources, textOf } from './source.ts';
+import { Failure, inRoot, main, root } from '../bootstrap/project.mjs';
+
+const USAGE =
+  'npm run mutate -- [--sample N] [--seed S] [--budget SECONDS] [--jobs N] [--only NUMBER] [--list] [FOLDER...]';
+const VERDICTS = ['caught', 'survived', 'not reached', 'gave up'];
+
+function readSources(folders) {
+  const all = listSources();
+  const paths = folders.flatMap((folder) => {
+    const found = all.filter((path) => isWithin(path, relative(root, folder)));
+    if (found.length === 0)
+      throw new Failure(`${folder} has no source. Name a folder or file such as src/server/seal.`);
+    return found;
+  });
+  return [...new Set(paths)].map((path) => [path, textOf(path)]);
+}
+
+/** Copies the project, with its uncommitted changes, to a folder that is removed on exit. */
+function copyProject() {
+  const copy = mkdtempSync(inRoot('coverage', 'copy-'));
+  process.on('exit', () => rmSync(copy, { recursive: true, force: true, maxRetries: 3 }));
+  const present = (paths) => paths.filter((path) => path !== '' && existsSync(path));
+  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
+  for (const path of present([...String(listed).split('\0'), 'console/dist']))
+    cpSync(path, join(copy, path), { recursive: true });
+  // The sandbox grants real paths, so the libraries cannot be behind a symbolic link.
+  execFileSync('cp', ['-al', 'node_modules', copy]);
+  for (const path of present(['test/.cache', 'console/node_modules']))
+    symlinkSync(inRoot(path), join(copy, path));
+  // Some tests ask git for the project's files.
+  execFileSync('git', ['init', '--quiet', copy]);
+  return copy;
+}
+
+/** Returns a function that runs a test file in a copy of the project, with a mutant or without one. */
+async function createRunner() {
+  const cwd = copyProject();
+  const { build } = await import(pathToFileURL(join(cwd, 'tools/release/build.ts')));
+  const buildOnce = cached((mutant) =>
+    build(join(cwd, mutant ? 'dist.mutant' : 'dist.test'), join(cwd, 'test', 'support', 'check-bounds.ts')),
+  );
+  return async ({ test, seconds }, mutant) => {
+    if (mutant) writeFileSync(join(cwd, mutant.path), applyMutant(textOf(mutant.path), mutant));
+    const env = {
+      TESTED_PROGRAM: await buildOnce(mutant),
+      NODE_COMPILE_CACHE: join(cwd, 'coverage', 'compiled'),
+    };
+    const result = await runTest(test, { cwd, env, limitSeconds: 60 + 2 * seconds });
+    if (mutant) writeFileSync(join(cwd, mutant.path), textOf(mutant.path));
+    return result;
+  };
+}
+
+function describe({ number, path, start, kind }, note) {
+  const line = textOf(path).slice(0, start).split('\n').length;
+  return `#${number} ${path}:${line} ${kind}: ${note}\n      ${textOf(path).split('\n')[line - 1].trim()}`;
+}
+
+async function judgeAll(mutants, budget, jobs) {
+  const queue = mutants.values();
+  const unchanged = new Map();
+  const lists = new Map(VERDICTS.map((verdict) => [verdict, []]));
+  const work = async () => {
+    const run = await createRunner();
+    const passesUnchanged = async (test) =>
+      (await unchanged.getOrInsertComputed(test, () => run(test))).outcome === 'passed';
+    for (const mutant of queue) {
+      const runMutated = (test) => run(test, mutant);
+      const { verdict, reason } = await judge(mutant.tests, budget, { runMutated, passesUnchanged });
+      console.log(describe(mutant, `${verdict} (${reason})`));
+      lists.get(verdict).push(describe(mutant, reason));
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(jobs, mutants.length) }, work));
+  for (const [verdict, list] of lists)
+    if (verdict !== 'caught' && list.length > 0) console.log(`\n${verdict}:\n  ${list.join('\n  ')}`);
+  console.log(`\n${[...lists].map(([verdict, { length }]) => `${length} ${verdict}`).join(', ')}.`);
+}
+
+await main(async () => {
+  const defaults = {
+    sample: 50,
+    seed: randomInt(1, 1e9),
+    budget: 300,
+    jobs: availableParallelism(),
+    only: 0,
+    list: false,
+  };
+  const { sample, seed, budget, jobs, only, list, positionals } = readArguments(USAGE, defaults);
+  const drawn = drawSample(readSources(positionals.length > 0 ? positionals : criticalFolders), sample, seed);
+  if (only > drawn.mutants.length) throw new Failure(`--only takes a number up to ${drawn.mutants.length}.`);
+  const results = readResults();
+  if (results.length === 0) throw new Failure('No coverage has been measured. Run: npm run coverage');
+  const mutants = drawn.mutants
+    .map((mutant, index) => ({ ...mutant, number: index + 1, tests: findReaching(mutant, results) }))
+    .filter(({ number }) => !only || number === only);
+  console.log(`Seed ${seed}: ${mutants.length} of ${drawn.total} mutants. ${describeResults(results)}`);
+  if (list) {
+    for (const mutant of mutants)
+      console.log(describe(mutant, `reached by ${mutant.tests.length} test files`));
+    return;
+  }
+  exitOnSignals();
+  const tests = mutants.flatMap((mutant) => mutant.tests.map(({ test }) => test));
+  await withPrerequisites(tests, () => judgeAll(mutants, budget, jobs));
+});

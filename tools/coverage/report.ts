@@ -1,0 +1,71 @@
+/** Adds up the results of the test files, as a table by folder and as Istanbul's HTML report. */
+import { rmSync } from 'node:fs';
+import { dirname } from 'node:path';
+import libCoverage from 'istanbul-lib-coverage';
+import libReport from 'istanbul-lib-report';
+import reports from 'istanbul-reports';
+import { inRoot } from '../bootstrap/project.mjs';
+import { criticalFolders, hashOf, isWithin, lineStarts, listSources, pointsOf, textOf } from './source.ts';
+
+/** Returns a file in Istanbul's format. The count of a point is the number of test files that reach it. */
+function toIstanbul(path, results) {
+  const counts = pointsOf(path).map(() => 0);
+  for (const { sources } of results)
+    if (sources[path]?.hash === hashOf(path)) for (const index of sources[path].points) counts[index]++;
+  const lines = lineStarts(textOf(path));
+  const position = (offset) => {
+    const line = lines.findLastIndex((start) => start <= offset);
+    return { line: line + 1, column: offset - lines[line] };
+  };
+  const file = { path, statementMap: {}, s: {}, fnMap: {}, f: {}, branchMap: {}, b: {} };
+  for (const [index, { kind, start, end, minus }] of pointsOf(path).entries()) {
+    const loc = { start: position(start), end: position(minus ? start + 'if'.length : end) };
+    if (kind === 'statement') {
+      file.statementMap[index] = loc;
+      file.s[index] = counts[index];
+    } else if (kind === 'function') {
+      file.fnMap[index] = { name: `line ${loc.start.line}`, decl: loc, loc };
+      file.f[index] = counts[index];
+    } else {
+      file.branchMap[index] = { type: 'branch', loc, locations: [loc] };
+      file.b[index] = [counts[index]];
+    }
+  }
+  return libCoverage.createFileCoverage(file);
+}
+
+const criticalFolderOf = ({ path }) => criticalFolders.find((folder) => isWithin(path, folder));
+
+function folderOf(file) {
+  const depth = /^src\/server\/(?:platform|services)\//.test(file.path) ? 4 : 3;
+  return criticalFolderOf(file) ?? dirname(file.path).split('/', depth).join('/');
+}
+
+const printRow = (name, cells) =>
+  console.log(name.padEnd(28) + cells.map((cell) => cell.padStart(22)).join(''));
+const COLUMNS = ['branches', 'statements', 'functions'];
+
+function printSum(name, files) {
+  const sum = files.reduce((all, file) => all.merge(file.toSummary()), libCoverage.createCoverageSummary());
+  const cell = ({ covered, total, pct }) => `${covered}/${total} ${pct.toFixed(1).padStart(5)} %`;
+  printRow(
+    name,
+    COLUMNS.map((column) => cell(sum[column])),
+  );
+}
+
+/** Prints the table and writes coverage/html/. Files that no test loads count too. */
+export function report(results) {
+  const files = listSources().map((path) => toIstanbul(path, results));
+  const folders = Map.groupBy(files, folderOf);
+  printRow('', COLUMNS);
+  for (const folder of [...folders.keys()].sort())
+    printSum(`${criticalFolders.includes(folder) ? '*' : ' '} ${folder}`, folders.get(folder));
+  printSum('* the marked folders', files.filter(criticalFolderOf));
+  printSum('  all', files);
+  const coverageMap = libCoverage.createCoverageMap();
+  for (const file of files) coverageMap.addFileCoverage(file);
+  const dir = inRoot('coverage', 'html');
+  rmSync(dir, { recursive: true, force: true });
+  reports.create('html').execute(libReport.createContext({ dir, coverageMap, sourceFinder: textOf }));
+}

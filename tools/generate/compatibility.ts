@@ -1,0 +1,373 @@
+/**
+ * Writes docs/reference/compatibility.md from the service model and the operation table: what is built and what is not.
+ *   node tools/generate/compatibility.ts
+ */
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type KeySpecRow, keySpecs } from '../../src/base/aws/key-specs.ts';
+import * as cloudHsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import { metadata, operations } from '../../src/base/aws/shapes/kms.ts';
+import type { OperationModel } from '../../src/base/aws/shapes/operation-model.ts';
+import { metadata as tagging } from '../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
+import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
+import { cloudHsmService } from '../../src/server/services/cloudhsm/index.ts';
+import { services } from '../../src/server/services/index.ts';
+import { kmsService } from '../../src/server/services/kms/index.ts';
+import { wrappingAlgorithms, wrappingKeySpecs } from '../../src/server/services/kms/rules/import.ts';
+import type { S3Operation } from '../../src/server/services/s3/operation.ts';
+import { operationTable as s3Operations } from '../../src/server/services/s3/operation-table.ts';
+import { refusedSettings } from '../../src/server/services/s3/operations/refused-settings.ts';
+import { conditionKeyGaps } from './parts/condition-key-gaps.ts';
+import { type TestedTool, testedTools } from './parts/tested-tools.ts';
+
+const FILE = join(import.meta.dirname, '../../docs/reference/compatibility.md');
+
+/** Reports whether a member is for VPC endpoint services, which Lockholm does not have. */
+const isOfVpcEndpoints = (member: string): boolean => member.startsWith('XksProxyVpc');
+
+function operationLine(
+  rows: ServiceDefinition['operations'],
+  [name, { input }]: [string, OperationModel],
+): string {
+  const row = rows.find((each) => each.name === name);
+  if (row === undefined) return `| ${name} | no | |`;
+  const refused = (member: string): boolean =>
+    (row.accepts !== 'all' && !row.accepts.includes(member)) || isOfVpcEndpoints(member);
+  const members = Object.keys(input.members).map((member) =>
+    refused(member) ? `~~\`${member}\`~~` : `\`${member}\``,
+  );
+  return `| ${name} | yes | ${members.join(', ')} |`;
+}
+
+function keySpecLine([spec, { algorithms, supported }]: [string, KeySpecRow]): string {
+  const usages = Object.entries(algorithms).map(
+    ([usage, names]) => `${usage}: ${names.map((name) => `\`${name}\``).join(', ')}`,
+  );
+  return `| ${spec} | ${usages.join('; ')} | ${supported ? 'yes' : 'no'} |`;
+}
+
+const supportLine = ([name, built]: [string, boolean]): string => `| \`${name}\` | ${built ? 'yes' : 'no'} |`;
+
+/** The services whose sections say more than their definitions do. */
+const sections: Readonly<Record<string, () => string>> = {
+  kms: kmsSection,
+  cloudhsm: cloudHsmSection,
+  tagging: taggingSection,
+  s3: s3Section,
+  cloudtrail: cloudTrailSection,
+  xks: () =>
+    '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../use/xks-proxy.md) that external key stores of AWS KMS call.\n',
+  lockholm: () =>
+    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant), and serves [their logs](../use/log.md).\n',
+};
+
+/** The number of operations that AWS has. The models in tools/models cannot supply it, because some are excerpts. */
+const awsOperations: Readonly<Record<string, number>> = {
+  cloudhsm: 18,
+  cloudtrail: 60,
+  ebs: 6,
+  iam: 210,
+  kms: 56,
+  lockholm: 0,
+  s3: 119,
+  s3control: 97,
+  sts: 15,
+  tagging: 9,
+  xks: 0,
+};
+
+function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {
+  const line = (title: string, built: number, service = name) =>
+    `| ${title} | ${built} | ${awsOperations[service] ?? 'not counted'} |`;
+  const title = model.metadata.serviceFullName;
+  if (name !== 's3') return [line(title, rows.length)];
+  // Form uploads are not an operation of AWS's model.
+  const modelled = s3Table.filter((row) => row.body !== 'form');
+  const control = modelled.filter((row) => row.on === 'account').length;
+  return [line(title, modelled.length - control), line('AWS S3 Control', control, 's3control')];
+}
+
+const toolLine = ({ name, version, ran, test }: TestedTool): string =>
+  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'by hand' : `[test](../../${test})`} |`;
+
+/** Returns the Markdown text of the page. */
+export function compatibility(): string {
+  const kmsFirst = new Set([kmsService, ...services]);
+  return `# Compatibility
+
+Lockholm implements the parts of AWS that encrypt data and control access to it. Any other service or operation gets an
+error with a message. S3's websites, replication, notifications and ACL grants are refused, as are IAM's passwords, MFA and SAML.
+
+| service | operations here | operations on AWS |
+|---|---|---|
+${[...kmsFirst].flatMap(summaryLines).join('\n')}
+
+AWS's numbers are those of botocore 1.45.2. Ours include the operations that report that a refused feature is not in use,
+such as \`ListMFADevices\`. \`npm run generate\` generates this page from the definitions of the services, and a test checks
+that it is up to date.
+
+## Tested tools
+
+| tool | version | what was run | how |
+|---|---|---|---|
+${testedTools.map(toolLine).join('\n')}
+
+${[...kmsFirst].map((service) => sections[service.name]?.() ?? plainSection(service)).join('\n')}
+${conditionKeySection()}`;
+}
+
+function kmsSection(): string {
+  const all = Object.entries<OperationModel>(operations);
+  const built = kmsService.operations;
+  return `## ${metadata.serviceFullName} (${metadata.apiVersion})
+
+${built.length} of ${all.length} operations. Crossed-out parameters return \`UnsupportedOperationException\`. No parameter is
+silently ignored.
+
+| operation | built | parameters |
+|---|---|---|
+${all.map((each) => operationLine(kmsService.operations, each)).join('\n')}
+
+### Keys
+
+| key spec | usages and their algorithms | built |
+|---|---|---|
+${Object.entries<KeySpecRow>(keySpecs).map(keySpecLine).join('\n')}
+
+The supported origins are \`AWS_KMS\`, \`EXTERNAL\` and \`AWS_CLOUDHSM\`.
+
+### Multi-Region keys
+
+\`ReplicateKey\` creates a replica in any Region that the server serves. What differs from AWS:
+
+- All Regions are in the one database of the server. A replica lets clients of another Region use the key; it does not
+  protect it from the loss of the server. [Backups](../operate/backup.md) do.
+- A replica is usable as soon as \`ReplicateKey\` returns, although the response says \`Creating\` as on AWS.
+  \`UpdatePrimaryRegion\` is complete when it returns, so no key is ever \`Updating\`.
+- \`ReplicateKey\` and the rotation of a primary key each write one audit log event, which names the related keys as
+  resources. AWS also writes events of its own in the other Regions.
+
+### Imported key material
+
+Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../use/byok.md)). Expiry, deletion, re-import, and on-demand
+rotation to new material are supported. Unsupported wrapping algorithms return \`UnsupportedOperationException\`; AWS
+itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
+
+| wrapping algorithm | supported |
+|---|---|
+${[...wrappingAlgorithms].map(supportLine).join('\n')}
+
+| wrapping key spec | supported |
+|---|---|
+${[...wrappingKeySpecs].map(supportLine).join('\n')}
+
+### Attested calls
+
+\`Decrypt\`, \`DeriveSharedSecret\`, \`GenerateDataKey\`, \`GenerateDataKeyPair\` and \`GenerateRandom\` take a \`Recipient\`: a
+signed attestation document of a Nitro enclave or of an instance with NitroTPM. The answer then has no plaintext, but
+\`CiphertextForRecipient\`, which only the enclave or instance can decrypt. Policies can test its measurements
+(\`kms:RecipientAttestation:ImageSha384\`, \`:PCR1\`, \`:NitroTPMPCR4\`). Documents must chain to AWS's root certificate, or to
+one that the setting \`attestation-roots\` names. The recipient's RSA key may have 2048, 3072 or 4096 bits.
+
+### Custom key stores
+
+Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external-key-store.md#what-differs-from-aws). Stores of type
+\`AWS_CLOUDHSM\` need a cluster in the same account and Region. What differs from AWS:
+
+- On disconnect, the HSMs discard the password of \`kmsuser\` and sign a receipt. To reconnect, have a cluster
+  administrator set a new password, and pass it to \`UpdateCustomKeyStore\`. Until then, connecting fails with
+  \`INVALID_CREDENTIALS\`. The state stays \`DISCONNECTING\` while no HSM responds.
+- A store that fails with \`INSUFFICIENT_CLOUDHSM_HSMS\` (its HSMs are locked or catching up) or \`NETWORK_ERRORS\`
+  connects automatically once an HSM is active.
+- A cluster is DEGRADED if none of its HSMs is active, as when all are locked. You cannot create a store on it, and
+  connecting an existing store fails as described above.
+- \`CreateKey\` in a store requires two active HSMs in different availability zones, and all members of the cluster
+  must be reachable.
+
+### What differs
+
+- A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
+- A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
+  is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
+  caller's permissions.
+- Policies are evaluated as on AWS ([policy-decide.md](../use/policy-decide.md)).
+- \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
+  \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
+- A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
+- At most four \`GetParametersForImport\` calls per account generate key pairs at a time. Further calls get
+  \`ThrottlingException\`, which SDKs retry after a delay.
+- Imported material becomes unusable exactly at its \`ValidTo\`. It is erased within seconds or, if the clock is in
+  doubt, after an operator confirms the clock.
+- The encryption context of a new ciphertext can have 8,150 bytes of keys and values. AWS does not document its limit,
+  which is near that.
+- Everything is strongly consistent: an acknowledged change is visible to the next call.
+- Request rates are not limited by default. If the setting \`request-quotas\` is \`aws\`, AWS's quotas apply to each
+  account, Region and kind of request, except for ML-KEM keys, whose quotas AWS does not publish.
+- As on AWS, an account may have 100,000 customer managed keys per Region; the setting \`key-quota\` changes this. Keys
+  are recounted every 30 seconds, so a destroyed key may count against the quota for that long.
+`;
+}
+
+function conditionKeySection(): string {
+  const list = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
+  const lines = conditionKeyGaps.map(
+    ({ keys, actions, reason }) => `| ${list(keys)} | ${list(actions)} | ${reason} |`,
+  );
+  return `## Condition keys
+
+A test compares the condition keys that a running server supplies with AWS's service authorization reference. The keys
+below have no value here. Policies may name them, but **a Deny that requires one of them to match has no effect**.
+
+| condition keys | actions | reason |
+|---|---|---|
+${lines.join('\n')}
+
+The test does not cover \`s3:BypassGovernanceRetention\`, nor the keys that only users, chained
+sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](../internals/decisions/condition-keys.md) lists the
+values that are not confirmed on AWS.
+`;
+}
+
+function plainSection({ name: service, model, operations: rows, errors }: ServiceDefinition): string {
+  const all = Object.values(model.operations);
+  const lines = all.map(({ name, input }) => {
+    const accepts = rows.find((row) => row.name === name)?.accepts;
+    if (accepts === undefined) return `| ${name} | no |`;
+    const refused = Object.keys(input.members).filter(
+      (member) => accepts !== 'all' && !accepts.includes(member),
+    );
+    return `| ${name} | yes${refused.length === 0 ? '' : `, without ${refused.join(', ')}`} |`;
+  });
+  return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
+
+${rows.length}${service in awsOperations ? ` of ${awsOperations[service]}` : ''} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
+is refused as unknown.
+
+| operation | built |
+|---|---|
+${lines.join('\n')}
+`;
+}
+
+function cloudHsmSection(): string {
+  const all = Object.entries<OperationModel>(cloudHsm.operations);
+  const lines = all.map(
+    ([name]) => `| ${name} | ${cloudHsmService.operations.some((row) => row.name === name) ? 'yes' : 'no'} |`,
+  );
+  const built = all.filter(([name]) => cloudHsmService.operations.some((row) => row.name === name));
+  return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
+
+${built.length} of ${all.length} operations. Clients speak AWS JSON or Smithy RPC v2 CBOR. How to use them:
+[hsm.md](../use/hsm.md).
+
+| operation | built |
+|---|---|
+${lines.join('\n')}
+
+### What differs
+
+- HSMs are virtual: one process each, on this machine. Nothing here is validated under FIPS 140: \`Mode\` and \`HsmType\` are
+  checked, shown and compared as AWS does, and make no other difference. \`ModifyCluster\` refuses \`HsmType\`.
+- There is no network to place HSMs in. \`SubnetIds\` are taken as they are, the first for zone \`a\` of the Region, the second
+  for \`b\`, and so on; \`VpcId\` and \`SecurityGroup\` are fixed placeholders. \`EniIp\` is an address of 127.0.0.0/8, on
+  whose port 2223 the HSM really listens; \`IpAddress\` chooses it. \`NetworkType\` \`DUALSTACK\` is refused.
+- \`AwsHardwareCertificate\` and \`ManufacturerHardwareCertificate\` are absent, because there is no hardware.
+  \`PreCoPassword\` is absent too, because activation creates the first administrator.
+- The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects how HSMs start.
+  After that, the tag is read-only and shows the mode that the HSMs report.
+- The tag \`lockholm:client-networks\` of a cluster [takes the place of its security group](../use/hsms-on-several-machines.md#client-networks).
+- The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [PKCS#11 device](../operate/devices.md).
+- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../use/custom-key-store.md#where-the-secrets-are), and cannot be removed.
+- A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
+  administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
+- If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` then refuses it, and so it does one
+  whose machine is lost. \`lockholm hsm give-up\` removes either.
+- A cluster that loses its only HSM before activation returns to UNINITIALIZED.
+- There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
+  the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.
+- A copy in another Region is a second file on the same machines. An account can have 100 copies.
+- The parameters of a request are checked as in KMS, with \`ValidationException\`.
+- Deleted clusters and destroyed backups are listed only if a filter names their ids or states.
+- Limits: 4 clusters and 6 HSMs in an account and Region, refused with \`CloudHsmInvalidRequestException\`.
+`;
+}
+
+function taggingSection(): string {
+  const types = services.flatMap(({ resources }) => resources).filter(({ tags }) => tags !== 'none');
+  return `## ${tagging.serviceFullName} (${tagging.apiVersion})
+
+\`GetResources\`, \`GetTagKeys\`, \`GetTagValues\`, \`TagResources\` and \`UntagResources\` work on ${types.map(({ type }) => `\`${type}\``).join(', ')}, over AWS JSON
+or Smithy RPC v2 CBOR. To tag a resource the caller needs the right to tag it in its own service, too.
+
+- \`GetResources\` leaves out resources that have lost their last tag, which AWS lists for a while.
+- There are no tag policies: with \`IncludeComplianceDetails\` every resource is compliant.
+`;
+}
+
+function cloudTrailSection(): string {
+  return `## AWS CloudTrail (2013-11-01)
+
+\`LookupEvents\` reads [the account's log](../use/log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
+trails cannot be created. There are no Insights events.
+
+- Events are available at once, and for the audit log's retention period instead of 90 days.
+- They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.
+- An account may run eight lookups at a time. AWS allows two per second.
+`;
+}
+
+function s3Line({ name, headers = {}, query = [] }: S3Operation): string {
+  const supported = Object.entries(headers).map(([header, values]) =>
+    values === 'any'
+      ? `\`${header}${header.endsWith('-') ? '*' : ''}\``
+      : `\`${header}\`: ${values.join(', ')}`,
+  );
+  const parameters = query.map((parameter) => `\`${parameter}\``);
+  return `| ${name} | ${supported.join('; ')} | ${parameters.join(', ')} |`;
+}
+
+const s3Table = s3Operations.filter((row) => !refusedSettings.includes(row));
+
+function s3Section(): string {
+  return `## Amazon Simple Storage Service (2006-03-01)
+
+The operations below work in path style and, with \`--s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
+(such as those of access points), and every query parameter, condition and \`x-amz-\`
+header that is not in this table, unless it changes nothing. How to use them: [s3.md](../use/s3.md).
+
+| operation | conditions and \`x-amz-\` headers supported | parameters supported |
+|---|---|---|
+${s3Table.map(s3Line).join('\n')}
+
+Every operation understands \`x-amz-date\`, \`x-amz-content-sha256\`, \`x-amz-expected-bucket-owner\`, \`x-amz-user-agent\` and
+\`x-amz-request-payer: requester\`. Signatures are of version 4, in the header or the query. Bodies of PutObject may be
+signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
+(\`STREAMING-UNSIGNED-PAYLOAD-TRAILER\`, \`STREAMING-AWS4-HMAC-SHA256-PAYLOAD\`, \`STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER\`).
+
+### What differs
+
+- Logging, notifications, replication, websites, acceleration and payment by the requester are refused with an explicit error
+  (\`PutBucketLogging\` and so on), unless a request only switches them off.
+- CORS: an answer has \`Vary: Origin\` only if the request has an origin, as on AWS.
+- SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
+- DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
+- Under bucket keys the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
+- AWS accepts SSE-KMS only over TLS. Lockholm also accepts it over plain HTTP, which is its default on 127.0.0.1.
+- Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS keeps metadata in clear.
+- A checksum in the query of a presigned URL is not compared with the body, because SDKs put that of an empty body there. To bind a URL
+  to its content, sign the checksum as a header.
+- Checksums \`SHA512\`, \`MD5\`, \`XXHASH64\`, \`XXHASH3\` and \`XXHASH128\` are refused.
+- One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
+- With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.
+- Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../internals/decisions/signature-version-2.md)).
+- Storage classes that need no restore are stored and returned as labels. All objects are stored in the same way.
+- \`public-read\` is accepted, and not stored, for an object that the bucket policy already makes public.
+- Access control lists can grant access only to the bucket's owner. If ownership controls enable them
+  (\`BucketOwnerPreferred\`, \`ObjectWriter\`), other ACLs are refused, and so are uploads that the bucket's account would
+  not own. Use bucket policies instead.
+- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points are refused.
+`;
+}
+
+if (import.meta.main) writeFileSync(FILE, compatibility());

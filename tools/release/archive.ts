@@ -1,0 +1,32 @@
+/**
+ * node tools/release/archive.ts <folder> <target> <gzip level>: writes a .tgz that depends only on the names and contents of the
+ * files, and on which are executable. Run it with the pinned Node, because versions of zlib compress differently.
+ * See https://reproducible-builds.org/docs/archives/.
+ */
+import { createWriteStream, readdirSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
+import { packTar } from 'modern-tar/fs';
+
+const [folder, archive, level] = process.argv.slice(2);
+
+/** The time is the one that `npm pack` uses. Some programs treat a time of zero as missing. */
+const fixed = { uid: 0, gid: 0, uname: '', gname: '', mtime: new Date('1985-10-26T08:15:00Z') };
+
+const entries = ['', ...readdirSync(folder, { recursive: true })].sort().map((path) => {
+  const source = join(folder, path);
+  const target = join(basename(folder), path);
+  const stat = statSync(source);
+  // The type 'directory' would add the folder's files again, in the file system's order.
+  return stat.isDirectory()
+    ? { ...fixed, type: 'content', content: null, target: `${target}/`, mode: 0o755 }
+    : { ...fixed, type: 'file', source, target, mode: stat.mode & 0o100 ? 0o755 : 0o644 };
+});
+
+await pipeline(
+  // zlib's output can depend on how its input is split, so it gets one piece.
+  [Buffer.concat(await packTar(entries).toArray())],
+  createGzip({ level: Number(level), chunkSize: 1 << 20 }),
+  createWriteStream(archive),
+);

@@ -1,0 +1,32 @@
+/** npm run build: writes the published programs and the store's migrations to dist/, or to the given folder. */
+import { chmodSync, cpSync, renameSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+
+const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
+
+/**
+ * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
+ */
+export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap = '') => {
+  const made = `${folder}.${process.pid}`;
+  const { code, output } = await run(
+    pinnedNode,
+    [inRoot('tools/release/bundle.ts'), made, frontModule, sourcemap],
+    {
+      capture: true,
+    },
+  );
+  if (code !== 0) throw new Failure(output);
+  for (const each of migrations) cpSync(inRoot('src', each), join(made, each), { recursive: true });
+  chmodSync(join(made, 'main.js'), 0o755);
+  rmSync(folder, { recursive: true, force: true });
+  renameSync(made, folder);
+  return join(folder, 'main.js');
+};
+
+if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+  const [folder] = process.argv.slice(2);
+  await main(() => build(folder && resolve(folder)));
+}

@@ -1,0 +1,68 @@
+/**
+ * node tools/release/bundle.ts <folder> [module] [sourcemap]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
+ * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
+ * Coverage names a kind of source map, as in Rolldown's option.
+ */
+import { basename } from 'node:path';
+import { rolldown } from 'rolldown';
+import { programs } from '../../src/base/program-file.ts';
+import { inRoot } from '../bootstrap/project.mjs';
+
+const [dir, frontModule, sourcemap] = process.argv.slice(2);
+
+const addToFront = {
+  name: 'add-to-front',
+  transform: {
+    filter: { id: /src\/server\/front\/main\.ts$/ },
+    handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(frontModule)};` }),
+  },
+};
+
+/** The clients of AWS's SDK are taken as ES modules, from which unused commands can be dropped. That saves 3.6 MB. */
+const awsModules = {
+  name: 'aws-modules',
+  resolveId: {
+    filter: { id: /^@aws-sdk\/client-[\w-]+$/ },
+    handler(id, importer) {
+      return this.resolve(`${id}/dist-es/index.js`, importer);
+    },
+  },
+};
+
+/**
+ * When an ES module imports one of Node's modules, Node reads all its properties, also those that load more code on first
+ * use. For `node:http` that is its WebSocket client, which no command needs. CommonJS reads them on demand.
+ */
+const lazyBuiltins = {
+  name: 'lazy-builtins',
+  resolveId: {
+    filter: { id: /^node:(http|util)$/ },
+    handler: (id) => `\0builtin/${id.slice('node:'.length)}.cjs`,
+  },
+  load: {
+    filter: { id: /^\0builtin\// },
+    handler: (id) => `module.exports = process.getBuiltinModule('node:${basename(id, '.cjs')}');`,
+  },
+};
+
+const bundle = async (names, codeSplitting) => {
+  const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
+  const sources = await rolldown({
+    input,
+    platform: 'node',
+    plugins: [awsModules, lazyBuiltins, ...(frontModule ? [addToFront] : [])],
+  });
+  await sources.write({
+    dir,
+    entryFileNames: '[name].js',
+    chunkFileNames: 'shared/[name].js',
+    codeSplitting,
+    sourcemap: sourcemap || false,
+  });
+};
+
+/** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
+const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
+const others = programs.filter((program) => !sandboxed.includes(program));
+await bundle(['main', ...others], { groups: [{ name: 'program-file', test: /program-file/ }] });
+for (const program of sandboxed) await bundle([program], false);

@@ -1,0 +1,59 @@
+/** Describes the third-party code in a package: the run-time dependencies of the lock files, and this platform's Node. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { inRoot } from '../bootstrap/project.mjs';
+
+const lockedIn = (folder) =>
+  Object.entries(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
+    .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(folder, path)))
+    .map(([path, locked]) => ({
+      ...locked,
+      path: `${folder}/${path}`,
+      name: path.split('node_modules/').at(-1),
+    }));
+
+/** Those of the server and of the console. A package that both use is listed once. */
+const shipped = () => [
+  ...new Map(
+    ['.', 'console'].flatMap(lockedIn).map((each) => [`${each.name}@${each.version}`, each]),
+  ).values(),
+];
+
+/** Returns the licence texts, which must accompany the bundled code. */
+export const licenceNotices = () =>
+  shipped()
+    .flatMap(({ path, name, version, license }) => [
+      `===== ${name} ${version} (${license}) =====`,
+      ...readdirSync(inRoot(path), { withFileTypes: true })
+        .flatMap((entry) => (entry.isFile() ? [entry.name] : []))
+        .filter((file) => /^(?:licen[cs]e|notice|copy|third-party)/i.test(file))
+        .sort()
+        .map((file) => readFileSync(inRoot(path, file), 'utf8')),
+    ])
+    .join('\n\n');
+
+const component = (type, { name, version, license }) => ({
+  type,
+  name,
+  version,
+  licenses: [{ expression: license }],
+});
+
+/** Returns a CycloneDX 1.5 document. The hashes are those of the registry's tarballs. */
+export const billOfMaterials = (product) => ({
+  bomFormat: 'CycloneDX',
+  specVersion: '1.5',
+  version: 1,
+  metadata: { component: component('application', product) },
+  components: shipped().map((locked) => ({
+    ...component('library', locked),
+    purl: `pkg:npm/${locked.name.replace('@', '%40')}@${locked.version}`,
+    // Scanners find Node's vulnerabilities by this name, not by that of its npm package.
+    ...(locked.bin?.node && { cpe: `cpe:2.3:a:nodejs:node.js:${locked.version}:*:*:*:*:*:*:*` }),
+    hashes: [
+      {
+        alg: 'SHA-512',
+        content: Buffer.from(locked.integrity.replace('sha512-', ''), 'base64').toString('hex'),
+      },
+    ],
+  })),
+});

@@ -1,0 +1,113 @@
+/**
+ * npm run node-security: lists Node's security releases that are newer than the versions pinned in package.json. It
+ * reads the changelog in the registry's newest Node package, or else in the installed one.
+ */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { npm } from '../bootstrap/install.mjs';
+import { inRoot, main, run } from '../bootstrap/project.mjs';
+
+/** If the registry is slow or unreachable, give up early and use the installed changelog. */
+const FETCH_OPTIONS = ['--fetch-retries=0', '--fetch-timeout=20000', '--loglevel=error'];
+
+const numbers = (version) => version.split('.').map(Number);
+export const isNewer = (version, other) => {
+  const [a, b] = [numbers(version), numbers(other)];
+  const differs = a.findIndex((number, i) => number !== b[i]);
+  return differs !== -1 && a[differs] > b[differs];
+};
+const newest = (versions) =>
+  versions.reduce((best, version) => (isNewer(version, best) ? version : best), '0.0.0');
+
+/** Returns the versions that Node's CHANGELOG.md marks as security releases. */
+export const securityReleases = (changelog) =>
+  changelog
+    .split(/^## /m)
+    .filter((notes) => /^This is a security release\.?$/m.test(notes))
+    .flatMap((notes) => /^[0-9-]+, Version ([0-9]+\.[0-9]+\.[0-9]+) /.exec(notes)?.[1] ?? []);
+
+/**
+ * Returns a line for each pinned package that lacks a security release. `available` maps packages to their newest
+ * version in the registry, if known.
+ */
+export const lackingLines = (pins, available, releases) =>
+  Object.entries(pins).flatMap(([name, pinned]) => {
+    const lacking = releases.filter((version) => isNewer(version, pinned));
+    if (lacking.length === 0) return [];
+    const best = available[name];
+    const next =
+      best === undefined
+        ? ''
+        : isNewer(best, pinned)
+          ? `; update it to ${best}`
+          : '; the registry has none newer for this platform';
+    return [`${name} ${pinned} lacks the security releases ${lacking.reverse().join(', ')}${next}`];
+  });
+
+const pinsOf = () => {
+  const { optionalDependencies } = JSON.parse(readFileSync(inRoot('package.json'), 'utf8'));
+  return Object.fromEntries(
+    Object.entries(optionalDependencies).filter(([name]) => name.startsWith('node-')),
+  );
+};
+
+/** Returns the newest version with the same major number. Undefined if the registry does not answer. */
+const newestInRegistry = async (name, pinned) => {
+  const { code, output } = await npm(['view', name, 'versions', '--json', ...FETCH_OPTIONS], {
+    capture: true,
+  });
+  if (code !== 0) return undefined;
+  const major = `${numbers(pinned)[0]}.`;
+  return newest(
+    JSON.parse(output).filter((version) => /^[0-9.]+$/.test(version) && version.startsWith(major)),
+  );
+};
+
+const installedChangelog = (pins) => {
+  for (const name of Object.keys(pins)) {
+    try {
+      return {
+        version: pins[name],
+        text: readFileSync(inRoot('node_modules', name, 'CHANGELOG.md'), 'utf8'),
+      };
+    } catch {} // The package is for another platform, so it is not installed.
+  }
+  return { version: '0.0.0', text: '' };
+};
+
+const changelogOf = async (name, version) => {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-node-'));
+  try {
+    const pack = ['pack', `${name}@${version}`, '--pack-destination', folder, ...FETCH_OPTIONS];
+    const { code } = await npm(pack, { capture: true });
+    if (code !== 0) return undefined;
+    const archive = join(folder, `${name}-${version}.tgz`);
+    const { output } = await run('tar', ['-xzOf', archive, 'package/CHANGELOG.md'], { capture: true });
+    return output;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+};
+
+/** Returns the lines of the report. It never throws, so that a registry outage cannot block other work. */
+export const nodeSecurity = async () => {
+  const pins = pinsOf();
+  const found = await Promise.all(
+    Object.entries(pins).map(async ([name, pinned]) => [name, await newestInRegistry(name, pinned)]),
+  ).catch(() => []);
+  const available = Object.fromEntries(found.filter(([, version]) => version !== undefined));
+  const installed = installedChangelog(pins);
+  const latest = newest(Object.values(available));
+  const name = Object.keys(available).find((name) => available[name] === latest);
+  const isKnown = name === undefined || !isNewer(latest, installed.version);
+  const text = isKnown ? undefined : await changelogOf(name, latest).catch(() => undefined);
+  const lines = lackingLines(pins, available, securityReleases(text ?? installed.text));
+  const offline = found.length === 0 || found.some(([, version]) => version === undefined);
+  if (offline) lines.push(`known up to Node ${installed.version}: the registry did not answer`);
+  return lines.length === 0 ? ['the pinned Node has every security release'] : lines;
+};
+
+if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href)
+  await main(async () => console.log((await nodeSecurity()).join('\n')));

@@ -1,0 +1,78 @@
+/** The part of test.mjs that needs the pinned Node: it selects the files, builds the program, and runs the tests. */
+import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { build } from '../release/build.ts';
+import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { withTestClients } from './clients.ts';
+
+/** The timeout per test, far longer than any working test takes. */
+const TIMEOUT_MS = 900_000;
+/** Tests that start servers wait for disks and processes half of their time. */
+const concurrency = 2 * availableParallelism();
+/** The only programs beside Node that the first tier can start. POSIX requires them of every system. */
+const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
+
+const isSystemTest = (file) => file.endsWith('.system.test.ts');
+const isPlatformTest = (file) => file.endsWith('.platform.test.ts');
+const TIERS = ['--system', '--platforms'];
+
+function findFiles(pattern) {
+  const files = globSync(pattern).sort();
+  if (files.length === 0) throw new Failure(`No test file matches ${pattern}.`);
+  return files;
+}
+
+/** Returns the files to run, a name for the selection, and a note on what it leaves out. */
+function select(args) {
+  const patterns = args.filter((arg) => !arg.startsWith('--'));
+  if (patterns.length > 0) return { name: 'named', files: patterns.flatMap(findFiles), note: '' };
+  const all = findFiles('test/**/*.test.ts');
+  const system = all.filter(isSystemTest);
+  if (args.includes('--system')) return { name: 'system', files: system, note: '' };
+  if (args.includes('--platforms')) return { name: 'platforms', files: all.filter(isPlatformTest), note: '' };
+  const areas = [...Map.groupBy(system, dirname)].map(([folder, { length }]) => `  ${folder}: ${length}\n`);
+  const note = `Left out: ${system.length} files of system tests. Run them with: npm run test:system\n${areas.join('')}Also left out: the image, the chart and the units. Run them with: npm run test:platforms\n\n`;
+  return { name: 'test', files: all.filter((file) => !isSystemTest(file) && !isPlatformTest(file)), note };
+}
+
+/** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
+async function withOnlyNode(body) {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-path-'));
+  try {
+    symlinkSync(pinnedNode, join(folder, 'node'));
+    for (const name of POSIX_PROGRAMS) {
+      const found = process.env.PATH.split(delimiter).find((each) => existsSync(join(each, name)));
+      if (found !== undefined) symlinkSync(join(found, name), join(folder, name));
+    }
+    return await body({ PATH: folder });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+await main(async () => {
+  const args = process.argv.slice(2);
+  const { name, files, note } = select(args);
+  const options = [
+    '--test',
+    // Each test of a platform runs whole machines or a cluster, and they share one build of the package.
+    `--test-concurrency=${files.some(isPlatformTest) ? 1 : concurrency}`,
+    '--test-reporter=./tools/test-reporter.mjs',
+    `--test-timeout=${TIMEOUT_MS}`,
+    ...args.filter((arg) => arg.startsWith('--') && !TIERS.includes(arg)),
+  ];
+  if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
+  const cache = inRoot('test', '.cache');
+  mkdirSync(cache, { recursive: true });
+  const env = {
+    TESTED_PROGRAM: await build(inRoot('dist.test'), inRoot('test', 'support', 'check-bounds.ts')),
+    TEST_RESULTS: join(cache, `results-${name}.tsv`),
+    TEST_NOTE: note,
+  };
+  const runTests = (more) => run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
+  const needsPrograms = files.some((file) => isSystemTest(file) || isPlatformTest(file));
+  const { code } = await (needsPrograms ? withTestClients(runTests) : withOnlyNode(runTests));
+  process.exitCode = code;
+});
