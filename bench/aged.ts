@@ -1,7 +1,7 @@
 /**
  * Shows that an old, large server starts, rotates its domain key, erases a key, takes a snapshot and answers a custody
  * question in bounded memory, without holding up reads. It runs on Linux, and on SQLite.
- * Usage: npm run bench:aged -- [--calls N] [--objects N] [--keys N] [--seconds N]
+ * Usage: npm run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N]
  *
  * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes about 6 GB,
  * and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a read of an object takes a

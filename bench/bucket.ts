@@ -1,6 +1,6 @@
 /**
  * Sends one large object to SeaweedFS and reads it back, directly and through Lockholm, on Linux:
- * `npm run bench:bucket -- MIB`. The aims are 0.6 of the direct rate, and under 300 MiB of memory.
+ * `npm run bench -- bucket MIB`. The aims are 0.6 of the direct rate, and under 300 MiB of memory.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Builds the site, and serves it if `--serve` is given. `npm run docs` starts this on the pinned Node. */
+/** Builds the site, and serves it if `--serve` is given. `npm run docs` loads this. */
 import { join } from 'node:path';
 import { preview } from 'vite';
 import { build } from 'vitepress';

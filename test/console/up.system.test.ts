@@ -69,7 +69,7 @@ for (const [name, command, hasTerminal] of [
 test('the console is installed after the server has started, and a failed build does not stop that', async (t) => {
   const clone = new Clone();
   t.after(() => clone.remove());
-  for (const folder of ['console/src', 'console/node_modules', 'src/base'])
+  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody'])
     mkdirSync(join(clone.path, folder), { recursive: true });
   for (const name of ['package-lock.json', 'index.html', 'vite.config.js'])
     clone.write(`console/${name}`, '');

@@ -280,7 +280,7 @@ export const inVenv = (name: Program, program: string): string => join(cache, na
 
 /** Only one test file may need the program, because two would install into the same folder. */
 function installFromPip(name: string, requirements: string): boolean {
-  const args = [join('tools/test/python-venv.ts'), join(cache, name), requirements];
+  const args = ['tools/test/python-venv.ts', join(cache, name), requirements];
   const cwd = join(import.meta.dirname, '..', '..');
   return spawnSync(process.execPath, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
 }

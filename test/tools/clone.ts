@@ -53,9 +53,10 @@ export class Clone {
     return this.#spawn(process.execPath, [join(this.path, 'tools/bootstrap/up.mjs'), ...args]);
   }
 
-  /** Likewise tools/bootstrap/launch.mjs. */
+  /** Starts the tour as `npm run tour` would. */
   tour(...args: readonly string[]): ChildProcessWithoutNullStreams {
-    return this.#spawn(process.execPath, [join(this.path, 'tools/bootstrap/launch.mjs'), ...args]);
+    const launcher = join(this.path, 'tools/bootstrap/launch.mjs');
+    return this.#spawn(process.execPath, [launcher, '--foreground', 'tools/tour/main.ts', ...args]);
   }
 
   /** As `up`, by a shell in between that does not pass on signals, as npm does it. */

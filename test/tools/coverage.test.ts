@@ -5,13 +5,9 @@ import { copyFileSync, globSync, mkdtempDisposableSync, readFileSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-
-const tool = (name: string) => join(import.meta.dirname, '..', '..', 'tools', 'coverage', name);
-const { findPoints } = await import(tool('source.mjs'));
-const { createReducer, selectReached } = await import(tool('counts.mjs'));
-const { applyMutant, drawSample, findMutants, judge } = await import(tool('mutants.mjs'));
-
-type Point = { kind: string; start: number; end: number; minus?: number };
+import { createReducer, selectReached } from '../../tools/coverage/counts.ts';
+import { applyMutant, drawSample, findMutants, judge } from '../../tools/coverage/mutants.ts';
+import { findPoints } from '../../tools/coverage/source.ts';
 
 test('a killed grandchild without an environment reports exactly the branches that it took', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-probe-'));
@@ -25,13 +21,13 @@ test('a killed grandchild without an environment reports exactly the branches th
     process.kill(process.pid, 'SIGKILL');`;
   writeFileSync(file('child.mjs'), text);
   writeFileSync(file('settings.json'), JSON.stringify({ prefixes: ['file:'] }));
-  copyFileSync(tool('probe.cjs'), file('probe.cjs'));
+  copyFileSync(join(import.meta.dirname, '../../tools/coverage/probe.cjs'), file('probe.cjs'));
   const parent = `child_process.spawn(process.execPath, ['child.mjs'], { env: {} })`;
   // Through a shell, this process gets no second probe under `npm run coverage`.
   spawnSync('sh', ['-c', '"$0" --require ./probe.cjs -e "$1"', process.execPath, parent], {
     cwd: folder.path,
   });
-  const points: Point[] = findPoints(text);
+  const points = findPoints(text);
   const reduce = createReducer(
     text,
     points.map(({ start }, index) => ({ at: start, index })),
@@ -65,7 +61,7 @@ test('mutants remove refusals, guards, checks and syncs, and nothing else', () =
   ]) {
     const text = inFunction(before);
     assert.deepEqual(
-      findMutants(text).map((mutant: unknown) => applyMutant(text, mutant)),
+      findMutants(text).map((mutant) => applyMutant(text, mutant)),
       after.map(inFunction),
     );
   }
@@ -89,9 +85,12 @@ for (const [outcomes, isSound, expected, expectedRuns] of [
 ] as const) {
   test(`with time for two, ${isSound ? 'sound' : 'broken'} tests [${outcomes}] mean "${expected}"`, async () => {
     let runs = 0;
-    const runMutated = () => ({ outcome: outcomes[runs++], seconds: 1 });
+    const runMutated = async () => ({
+      outcome: outcomes[runs++] ?? assert.fail('too many runs'),
+      seconds: 1,
+    });
     const tests = outcomes.map(() => ({ test: 'a.test.ts' }));
-    const { verdict } = await judge(tests, 2, { runMutated, passesUnchanged: () => isSound });
+    const { verdict } = await judge(tests, 2, { runMutated, passesUnchanged: async () => isSound });
     assert.deepEqual([verdict, runs], [expected, expectedRuns]);
   });
 }

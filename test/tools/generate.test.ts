@@ -11,8 +11,8 @@ import { Clone } from './clone.ts';
 const generator = `
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { subject } from '../src/subject.ts';
-const root = join(import.meta.dirname, '..');
+import { subject } from '../../src/subject.ts';
+const root = join(import.meta.dirname, '../..');
 writeFileSync(join(root, 'docs', 'page.md'), 'About ' + subject + '\\n');
 mkdirSync(join(root, 'made'), { recursive: true });
 writeFileSync(join(root, 'made', 'page.json'), JSON.stringify({ subject }));
@@ -21,12 +21,13 @@ writeFileSync(join(root, 'made', 'page.json'), JSON.stringify({ subject }));
 let clone: Clone;
 beforeEach(() => {
   clone = new Clone();
-  const tools = join(clone.path, 'tools');
-  for (const name of readdirSync(tools)) if (name.startsWith('generate-')) rmSync(join(tools, name));
+  const generators = join(clone.path, 'tools/generate');
+  for (const name of readdirSync(generators))
+    if (name !== 'main.ts') rmSync(join(generators, name), { recursive: true });
   for (const folder of ['docs', 'made', 'node_modules/.bin'])
     mkdirSync(join(clone.path, folder), { recursive: true });
   symlinkSync(process.execPath, join(clone.path, 'node_modules', '.bin', 'node'));
-  clone.write('tools/generate-page.ts', generator);
+  clone.write('tools/generate/page.ts', generator);
   clone.write('src/subject.ts', "export const subject = 'keys';\n");
   clone.write('docs/page.md', 'About keys\n');
   clone.write('made/page.json', '{"subject":"keys"}');

@@ -7,14 +7,20 @@ import { pathToFileURL } from 'node:url';
 import { ensureInstalled, ensurePackageInstalled, hasStamp } from './install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
+/** @param {string[]} parts */
 const inConsole = (...parts) => inRoot('console', ...parts);
 export const consoleFiles = inConsole('dist');
 
+/**
+ * @param {string} folder
+ * @returns {string[]}
+ */
 const filesIn = (folder) =>
   readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>
     entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)],
   );
 
+/** @param {string[]} files */
 const digestOf = (files) =>
   files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
 
@@ -49,7 +55,11 @@ export async function ensureConsoleBuilt() {
   renameSync(made, consoleFiles);
 }
 
-/** Builds the console in the background once `program` reports that it serves it. A failure does not affect `program`. */
+/**
+ * Builds the console in the background once `program` reports that it serves it. A failure does not affect
+ * `program`.
+ * @param {import('node:child_process').ChildProcess} program
+ */
 export function buildConsoleWhenServed(program) {
   program.once('message', () => {
     if (isConsoleBuilt()) return;
@@ -57,7 +67,7 @@ export function buildConsoleWhenServed(program) {
       stdio: ['ignore', 'inherit', 'inherit'],
       detached: true,
     });
-    const stop = () => process.kill(-build.pid);
+    const stop = () => build.pid !== undefined && process.kill(-build.pid);
     process.on('exit', stop);
     build.on('exit', (code) => {
       process.off('exit', stop);

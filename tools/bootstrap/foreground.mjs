@@ -6,7 +6,12 @@ import { exitCode, pinnedNode, root } from './project.mjs';
 const SAME_SIGNAL_MS = 500;
 const POLL_MS = 500;
 
-/** Starts `args` on the pinned Node, returns its process, and exits with its exit code. `name` appears in the error if it cannot start. */
+/**
+ * Starts `args` on the pinned Node, returns its process, and exits with its exit code. `name` appears in the
+ * error if it cannot start.
+ * @param {string} name
+ * @param {readonly string[]} args
+ */
 export const runInForeground = (name, args) => {
   // A separate process group ensures that terminal signals reach the child only through this process.
   const program = spawn(pinnedNode, args, {
@@ -16,7 +21,7 @@ export const runInForeground = (name, args) => {
     detached: true,
   });
   let lastSignal = 0;
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
     process.on(signal, () => {
       const repeated = Date.now() - lastSignal < SAME_SIGNAL_MS;
       lastSignal = Date.now();
@@ -32,7 +37,10 @@ export const runInForeground = (name, args) => {
   return program;
 };
 
-/** Calls `stop` when the parent process changes. A signal to npm ends npm and its shell without reaching us. */
+/**
+ * Calls `stop` when the parent process changes. A signal to npm ends npm and its shell without reaching us.
+ * @param {() => unknown} stop
+ */
 const whenNpmIsGone = (stop) => {
   if (process.env.npm_lifecycle_event === undefined) return;
   const parent = process.ppid;

@@ -10,12 +10,17 @@ const modules = inRoot('node_modules');
 const stamp = inRoot('node_modules', '.installed-lock');
 const FLAGS = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
 
+/** @param {string} folder */
 const lockDigest = (folder) =>
   createHash('sha256')
     .update(readFileSync(inRoot(folder, 'package-lock.json')))
     .digest('hex');
 
-/** Whether `file` exists and contains `digest`. */
+/**
+ * Whether `file` exists and contains `digest`.
+ * @param {string} file
+ * @param {string} digest
+ */
 export const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
 
 export const ensureInstalled = async () => {
@@ -31,7 +36,11 @@ export const ensureInstalled = async () => {
   console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);
 };
 
-/** Installs the dependencies of a package with its own lock file, such as `console`, unless they are up to date. */
+/**
+ * Installs the dependencies of a package with its own lock file, such as `console`, unless they are up to
+ * date.
+ * @param {string} folder
+ */
 export const ensurePackageInstalled = async (folder) => {
   const file = inRoot(folder, 'node_modules', '.installed-lock');
   const lock = lockDigest(folder);
@@ -46,6 +55,8 @@ export const ensurePackageInstalled = async (folder) => {
 /**
  * Runs the npm that started this script, on npm's own Node. process.execPath would not work: under `npm run` it is the
  * pinned Node in node_modules, which `npm ci` removes.
+ * @param {readonly string[]} args
+ * @param {import('./project.mjs').RunOptions} [options]
  */
 export const npm = (args, options) => {
   const { npm_execpath: script, npm_node_execpath: node } = process.env;
@@ -98,9 +109,8 @@ const runningByProc = () =>
 /** Elsewhere: processes whose command line names this clone's node_modules. */
 const runningByPs = async () => {
   const { output } = await run('ps', ['-axo', 'pid=,command='], { capture: true });
-  return output
-    .split('\n')
-    .map((line) => /^\s*([0-9]+)\s+(.*)$/.exec(line))
-    .filter((match) => match?.[2]?.includes(`${modules}/`))
-    .map((match) => ({ pid: Number(match[1]), command: match[2] }));
+  return output.split('\n').flatMap((line) => {
+    const [, pid, command] = /^\s*([0-9]+)\s+(.*)$/.exec(line) ?? [];
+    return command?.includes(`${modules}/`) ? [{ pid: Number(pid), command }] : [];
+  });
 };

@@ -1,12 +1,17 @@
 /**
- * npm run tour: installs if needed, then starts a temporary server and shows who could read a file under each way to
- * encrypt it (docs/try/who-can-read-it.md). `-- --keep` leaves the server running, with its console.
+ * node tools/bootstrap/launch.mjs [--foreground] TOOL [ARGUMENT...]: installs if needed, then runs a tool that
+ * is written in TypeScript on the pinned Node. TOOL is a path from the clone's root. `--foreground` is for a
+ * tool that runs until it is stopped, and then cleans up (foreground.mjs).
  */
 import { runInForeground } from './foreground.mjs';
 import { ensureInstalled } from './install.mjs';
-import { inRoot, main } from './project.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
 await main(async () => {
+  const isForeground = process.argv[2] === '--foreground';
+  const [tool, ...args] = process.argv.slice(isForeground ? 3 : 2);
+  if (tool === undefined) throw new Failure('Usage: launch.mjs [--foreground] TOOL [ARGUMENT...]');
   await ensureInstalled();
-  runInForeground('tour', [inRoot('tools', 'tour', 'main.ts'), ...process.argv.slice(2)]);
+  if (isForeground) runInForeground(`tool ${tool}`, [inRoot(tool), ...args]);
+  else process.exitCode = (await run(pinnedNode, [inRoot(tool), ...args])).code;
 });

@@ -1,9 +1,13 @@
-/** Path and process helpers for the tools. This is plain JavaScript, as it runs before the pinned Node is installed. */
+/**
+ * Path and process helpers for the tools. This folder is plain JavaScript for Node 18, because it runs before
+ * the pinned Node is installed.
+ */
 import { spawn } from 'node:child_process';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-export const root = dirname(dirname(fileURLToPath(import.meta.url)));
+export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+/** @param {string[]} parts */
 export const inRoot = (...parts) => join(root, ...parts);
 
 /** The Node that package-lock.json pins. It exists once ensureInstalled (install.mjs) has returned. */
@@ -16,9 +20,15 @@ const compileCache = inRoot('node_modules', '.cache', 'compiled');
 /** An expected error with a self-explanatory message. It is printed without a stack trace. */
 export class Failure extends Error {}
 
+/** @typedef {{ capture?: boolean, env?: NodeJS.ProcessEnv }} RunOptions */
+
 /**
  * Runs a program in the clone's root and returns its exit code (128 + n for signal n). With `capture`, its output is
  * returned instead of shown. Programs that it starts find the pinned Node as `node`.
+ * @param {string} program
+ * @param {readonly string[]} args
+ * @param {RunOptions} [options]
+ * @returns {Promise<{ code: number, output: string }>}
  */
 export const run = (program, args, { capture = false, env = {} } = {}) =>
   new Promise((resolve, reject) => {
@@ -33,7 +43,7 @@ export const run = (program, args, { capture = false, env = {} } = {}) =>
       stdio: capture ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'inherit', 'inherit'],
     });
     let output = '';
-    const keep = (chunk) => {
+    const keep = (/** @type {string} */ chunk) => {
       output += chunk;
     };
     child.stdout?.setEncoding('utf8').on('data', keep);
@@ -42,12 +52,20 @@ export const run = (program, args, { capture = false, env = {} } = {}) =>
     child.on('close', (code, signal) => resolve({ code: exitCode(code, signal), output }));
   });
 
+/** @type {Record<string, number>} */
 const signalNumbers = { SIGHUP: 1, SIGINT: 2, SIGQUIT: 3, SIGABRT: 6, SIGKILL: 9, SIGSEGV: 11, SIGTERM: 15 };
 
-/** Returns the exit code as a shell reports it: 128 + n for signal n. */
-export const exitCode = (code, signal) => code ?? 128 + (signalNumbers[signal] ?? 0);
+/**
+ * Returns the exit code as a shell reports it: 128 + n for signal n.
+ * @param {number | null} code
+ * @param {string | null} signal
+ */
+export const exitCode = (code, signal) => code ?? 128 + (signalNumbers[signal ?? ''] ?? 0);
 
-/** Runs a tool's main function: a Failure ends it with its message and exit code 1. */
+/**
+ * Runs a tool's main function: a Failure ends it with its message and exit code 1.
+ * @param {() => unknown} body
+ */
 export const main = async (body) => {
   try {
     await body();

@@ -41,7 +41,7 @@ To use them, paste these two lines into a shell, then for example: aws kms creat
   export AWS_CONFIG_FILE=${quoteForShell(join(folder, 'config'))}
 
 To see the nodes and their leader:
-  npm run -s lockholm -- status --data ${quoteForShell(server.data)}`);
+  bin/lockholm status --data ${quoteForShell(server.data)}`);
   const code = await Promise.race([stopping.promise, server.exited]);
   if (code === undefined || code === 0) return 0;
   throw new Error(`The nodes have stopped:\n${server.logged().slice(-2000)}`);

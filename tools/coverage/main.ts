@@ -15,13 +15,13 @@ import { stripTypeScriptTypes } from 'node:module';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { Failure, inRoot, main, root } from '../bootstrap/project.mjs';
 import { build } from '../release/build.ts';
-import { addCounts } from './counts.ts';
+import { addCounts, type Totals } from './counts.ts';
 import { report } from './report.ts';
 import { describeResults, isCurrent, listTests, readResults, writeResult } from './results.ts';
 import { exitOnSignals, readArguments, runTest, withPrerequisites } from './run.ts';
 import { hashOf, listSources, textOf } from './source.ts';
-import { Failure, inRoot, main, root } from '../bootstrap/project.mjs';
 
 const USAGE = 'npm run coverage -- [--jobs N] [--first-tier] [--again] [--report] [FILE...]';
 const LIMIT_SECONDS = 1800;
@@ -29,7 +29,13 @@ const REDUCE_MS = 1000;
 const built = inRoot('dist.coverage');
 const stripped = inRoot('coverage', 'stripped');
 
-function select({ positionals, again, 'first-tier': isFirstTier }) {
+interface Selection {
+  readonly positionals: readonly string[];
+  readonly again: boolean;
+  readonly 'first-tier': boolean;
+}
+
+function select({ positionals, again, 'first-tier': isFirstTier }: Selection) {
   const all = listTests();
   const named = positionals.flatMap((pattern) => {
     const files = globSync(pattern)
@@ -67,9 +73,9 @@ function createInbox() {
   return inbox;
 }
 
-async function measure(test, program) {
+async function measure(test: string, program: string) {
   const inbox = createInbox();
-  const totals = new Map();
+  const totals: Totals = new Map();
   const reduce = () => {
     for (const file of globSync(join(inbox, '*.counts'))) {
       addCounts(totals, JSON.parse(readFileSync(file, 'utf8')));
@@ -77,7 +83,7 @@ async function measure(test, program) {
     }
   };
   const timer = setInterval(reduce, REDUCE_MS);
-  const result = await runTest(test, {
+  let result = await runTest(test, {
     flags: [`--require=${join(inbox, 'probe.cjs')}`],
     env: { TESTED_PROGRAM: program, NODE_COMPILE_CACHE: undefined },
     limitSeconds: LIMIT_SECONDS,
@@ -85,12 +91,12 @@ async function measure(test, program) {
   clearInterval(timer);
   reduce();
   const seconds = join(inbox, 'seconds');
-  if (existsSync(seconds)) result.seconds = Number(readFileSync(seconds, 'utf8'));
+  if (existsSync(seconds)) result = { ...result, seconds: Number(readFileSync(seconds, 'utf8')) };
   writeResult(test, result, totals);
   return result;
 }
 
-async function measureAll(tests, jobs) {
+async function measureAll(tests: readonly string[], jobs: number) {
   console.log(`Building, then running ${tests.length} test files.`);
   stripTypes();
   const program = await build(built, inRoot('test', 'support', 'check-bounds.ts'), 'hidden');

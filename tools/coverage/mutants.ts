@@ -1,35 +1,55 @@
 /** Finds mutants, draws a sample, and judges each by the tests that reach it. */
 import { hash } from 'node:crypto';
-import { hashOf, pointsOf, walk } from './source.ts';
+import type { Result } from './results.ts';
+import type { TestRun } from './run.ts';
+import { hashOf, pointsOf, type Span, type SyntaxNode, walk } from './source.ts';
+
+/** Replaces its span. Only a test that runs the code at the offset `trigger` can notice. */
+export interface Mutant extends Span {
+  readonly kind: string;
+  readonly replacement: string;
+  readonly trigger: number;
+}
+
+export const VERDICTS = ['caught', 'survived', 'not reached', 'gave up'] as const;
+
+interface Runners<Test> {
+  runMutated(test: Test): Promise<Omit<TestRun, 'output'>>;
+  passesUnchanged(test: Test): Promise<boolean>;
+}
 
 const CHECK = /^(?:assert|authori[sz]e|check|refuse|require|validate|verify)(?:[A-Z]|$)/;
 const SYNC = /^(?:f?(?:data)?sync|flush)(?:[A-Z]|$)/;
 
-const statementsOf = (arm) => (arm.type === 'BlockStatement' ? arm.body : [arm]);
-const isExit = (arm) => /^(?:Return|Continue|Break)Statement$/.test(statementsOf(arm).at(-1)?.type);
+const statementsOf = (arm: SyntaxNode): readonly SyntaxNode[] =>
+  arm.type === 'BlockStatement' ? arm.body : [arm];
+const isExit = (arm: SyntaxNode) =>
+  /^(?:Return|Continue|Break)Statement$/.test(statementsOf(arm).at(-1)?.type ?? '');
 
-function calledName(expression) {
+function calledName(expression: SyntaxNode): string {
   if (expression.type === 'AwaitExpression') return calledName(expression.argument);
   if (expression.type === 'ChainExpression') return calledName(expression.expression);
   if (expression.type !== 'CallExpression') return '';
-  return (expression.callee.property ?? expression.callee).name ?? '';
+  const called =
+    expression.callee.type === 'MemberExpression' ? expression.callee.property : expression.callee;
+  return called.type === 'Identifier' || called.type === 'PrivateIdentifier' ? called.name : '';
 }
 
 /**
- * Returns the mutants of a text. Each replaces the span from `start` to `end`, and only a test that runs the code at
- * `trigger` can notice. A guard is inverted only if it has an `else`: almost any test would catch the others, which
- * would flatter the score.
+ * Returns the mutants of a text. A guard is inverted only if it has an `else`: almost any test would catch
+ * the others, which would flatter the score.
  */
-export function findMutants(text) {
-  const mutants = [];
-  const add = (kind, { start, end }, replacement, trigger = start) =>
+export function findMutants(text: string) {
+  const mutants: Mutant[] = [];
+  const add = (kind: string, { start, end }: Span, replacement: string, trigger = start) =>
     mutants.push({ kind, start, end, replacement, trigger });
   walk(text, (node) => {
     if (node.type === 'ThrowStatement') add('refusal removed', node, ';');
     if (node.type === 'IfStatement' && isExit(node.consequent)) {
       const condition = text.slice(node.test.start, node.test.end);
       if (node.alternate) add('guard inverted', node.test, `!(${condition})`, node.start);
-      else add('guard removed', node.test, `(${condition}) && false`, statementsOf(node.consequent)[0].start);
+      else
+        add('guard removed', node.test, `(${condition}) && false`, statementsOf(node.consequent)[0]?.start);
     }
     if (node.type === 'ExpressionStatement') {
       const name = calledName(node.expression);
@@ -40,11 +60,11 @@ export function findMutants(text) {
   return mutants;
 }
 
-export const applyMutant = (text, { start, end, replacement }) =>
+export const applyMutant = (text: string, { start, end, replacement }: Mutant) =>
   text.slice(0, start) + replacement + text.slice(end);
 
 /** Draws from pairs of path and text. A mutant's rank depends on its own code, so edits elsewhere do not reshuffle a sample. */
-export function drawSample(sources, size, seed) {
+export function drawSample(sources: readonly (readonly [string, string])[], size: number, seed: number) {
   const all = sources.flatMap(([path, text]) =>
     [...Map.groupBy(findMutants(text), ({ start, end }) => text.slice(start, end))].flatMap(([code, same]) =>
       same.map((mutant, index) => ({
@@ -61,10 +81,11 @@ export function drawSample(sources, size, seed) {
  * Returns the results of the tests that reach a mutant. If its file has changed, all that used it count. Cheap tests
  * come first, and those that run most of the file, because they are likely to be about it.
  */
-export function findReaching({ path, trigger }, results) {
+export function findReaching({ path, trigger }: Mutant & { path: string }, results: readonly Result[]) {
   const index = pointsOf(path).findIndex(({ start, minus }) => start === trigger && !minus);
-  const isReaching = (source) => source && (source.hash !== hashOf(path) || source.points.includes(index));
-  const cost = ({ seconds, sources }) => seconds / (sources[path].points.length + 1) ** 6;
+  const isReaching = (source: Result['sources'][string] | undefined) =>
+    source && (source.hash !== hashOf(path) || source.points.includes(index));
+  const cost = ({ seconds, sources }: Result) => seconds / ((sources[path]?.points.length ?? 0) + 1) ** 6;
   return results.filter(({ sources }) => isReaching(sources[path])).sort((a, b) => cost(a) - cost(b));
 }
 
@@ -72,7 +93,11 @@ export function findReaching({ path, trigger }, results) {
  * Runs tests until one fails twice that passes without the mutant: a single failure could be an accident. A mutant has
  * survived only if all of them passed.
  */
-export async function judge(tests, budgetSeconds, { runMutated, passesUnchanged }) {
+export async function judge<Test extends { readonly test: string }>(
+  tests: readonly Test[],
+  budgetSeconds: number,
+  { runMutated, passesUnchanged }: Runners<Test>,
+): Promise<{ verdict: (typeof VERDICTS)[number]; reason: string }> {
   if (tests.length === 0) return { verdict: 'not reached', reason: 'no measured test runs it' };
   const doubts = [];
   let passed = 0;

@@ -8,17 +8,23 @@ import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } f
 import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { applyMutant, drawSample, findReaching, judge } from './mutants.ts';
-import { describeResults, readResults } from './results.ts';
-import { exitOnSignals, readArguments, runTest, withPrerequisites } from './run.ts';
-import { cached, criticalFolders, isWithin, listSources, textOf } from './source.ts';
 import { Failure, inRoot, main, root } from '../bootstrap/project.mjs';
+import { applyMutant, drawSample, findReaching, judge, type Mutant, VERDICTS } from './mutants.ts';
+import { describeResults, type Result, readResults } from './results.ts';
+import { exitOnSignals, readArguments, runTest, type TestRun, withPrerequisites } from './run.ts';
+import { cached, criticalFolders, isWithin, listSources, textOf } from './source.ts';
 
 const USAGE =
   'npm run mutate -- [--sample N] [--seed S] [--budget SECONDS] [--jobs N] [--only NUMBER] [--list] [FOLDER...]';
-const VERDICTS = ['caught', 'survived', 'not reached', 'gave up'];
 
-function readSources(folders) {
+/** A mutant of the sample, with the results of the tests that reach it. */
+interface DrawnMutant extends Mutant {
+  readonly path: string;
+  readonly number: number;
+  readonly tests: readonly Result[];
+}
+
+function readSources(folders: readonly string[]) {
   const all = listSources();
   const paths = folders.flatMap((folder) => {
     const found = all.filter((path) => isWithin(path, relative(root, folder)));
@@ -26,14 +32,14 @@ function readSources(folders) {
       throw new Failure(`${folder} has no source. Name a folder or file such as src/server/seal.`);
     return found;
   });
-  return [...new Set(paths)].map((path) => [path, textOf(path)]);
+  return [...new Set(paths)].map((path) => [path, textOf(path)] as const);
 }
 
 /** Copies the project, with its uncommitted changes, to a folder that is removed on exit. */
 function copyProject() {
   const copy = mkdtempSync(inRoot('coverage', 'copy-'));
   process.on('exit', () => rmSync(copy, { recursive: true, force: true, maxRetries: 3 }));
-  const present = (paths) => paths.filter((path) => path !== '' && existsSync(path));
+  const present = (paths: readonly string[]) => paths.filter((path) => path !== '' && existsSync(path));
   const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
   for (const path of present([...String(listed).split('\0'), 'console/dist']))
     cpSync(path, join(copy, path), { recursive: true });
@@ -49,11 +55,13 @@ function copyProject() {
 /** Returns a function that runs a test file in a copy of the project, with a mutant or without one. */
 async function createRunner() {
   const cwd = copyProject();
-  const { build } = await import(pathToFileURL(join(cwd, 'tools/release/build.ts')));
-  const buildOnce = cached((mutant) =>
+  const { build }: typeof import('../release/build.ts') = await import(
+    pathToFileURL(join(cwd, 'tools/release/build.ts')).href
+  );
+  const buildOnce = cached((mutant: DrawnMutant | undefined) =>
     build(join(cwd, mutant ? 'dist.mutant' : 'dist.test'), join(cwd, 'test', 'support', 'check-bounds.ts')),
   );
-  return async ({ test, seconds }, mutant) => {
+  return async ({ test, seconds }: Result, mutant?: DrawnMutant) => {
     if (mutant) writeFileSync(join(cwd, mutant.path), applyMutant(textOf(mutant.path), mutant));
     const env = {
       TESTED_PROGRAM: await buildOnce(mutant),
@@ -65,24 +73,24 @@ async function createRunner() {
   };
 }
 
-function describe({ number, path, start, kind }, note) {
+function describe({ number, path, start, kind }: DrawnMutant, note: string) {
   const line = textOf(path).slice(0, start).split('\n').length;
-  return `#${number} ${path}:${line} ${kind}: ${note}\n      ${textOf(path).split('\n')[line - 1].trim()}`;
+  return `#${number} ${path}:${line} ${kind}: ${note}\n      ${textOf(path).split('\n')[line - 1]?.trim()}`;
 }
 
-async function judgeAll(mutants, budget, jobs) {
+async function judgeAll(mutants: readonly DrawnMutant[], budget: number, jobs: number) {
   const queue = mutants.values();
-  const unchanged = new Map();
-  const lists = new Map(VERDICTS.map((verdict) => [verdict, []]));
+  const unchanged = new Map<Result, Promise<TestRun>>();
+  const lists = new Map<string, string[]>(VERDICTS.map((verdict) => [verdict, []]));
   const work = async () => {
     const run = await createRunner();
-    const passesUnchanged = async (test) =>
+    const passesUnchanged = async (test: Result) =>
       (await unchanged.getOrInsertComputed(test, () => run(test))).outcome === 'passed';
     for (const mutant of queue) {
-      const runMutated = (test) => run(test, mutant);
+      const runMutated = (test: Result) => run(test, mutant);
       const { verdict, reason } = await judge(mutant.tests, budget, { runMutated, passesUnchanged });
       console.log(describe(mutant, `${verdict} (${reason})`));
-      lists.get(verdict).push(describe(mutant, reason));
+      lists.get(verdict)?.push(describe(mutant, reason));
     }
   };
   await Promise.all(Array.from({ length: Math.min(jobs, mutants.length) }, work));

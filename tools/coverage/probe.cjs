@@ -1,6 +1,7 @@
 /**
  * Records V8's coverage of one process or thread, and adds itself to those that it starts. Each test file gets a copy
  * in a folder of its own, to which the copy writes. Nothing in src/ or in a build refers to it.
+ * It is CommonJS, because `--require` must load it into every program before types are stripped.
  *
  * NODE_V8_COVERAGE is not enough: it records nothing in the sandbox or in a killed process, and it writes the counts
  * of every library.
@@ -11,7 +12,9 @@ const { existsSync, readFileSync, renameSync, rmSync, writeFileSync } = require(
 const { Session } = require('node:inspector');
 const { registerHooks, syncBuiltinESMExports } = require('node:module');
 const threads = require('node:worker_threads');
-const { prefixes, runner, stripped } = require('./settings.json');
+
+/** @type {{ prefixes: string[], runner: number, stripped: string }} */
+const { prefixes, runner, stripped } = require(`${__dirname}/settings.json`);
 
 /** A thread is terminated without notice, so it saves more often. */
 const SAVE_MS = threads.isMainThread ? 3000 : 250;
@@ -23,7 +26,7 @@ const sandboxGrants = [
   `--allow-fs-read=${__dirname}`,
   `--allow-fs-write=${__dirname}`,
 ];
-const readyFile = (pid) => `${__dirname}/${pid}.ready`;
+const readyFile = (/** @type {number} */ pid) => `${__dirname}/${pid}.ready`;
 const kill = process.kill.bind(process);
 
 const session = new Session();
@@ -31,6 +34,10 @@ session.connect();
 session.post('Profiler.enable');
 session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
 
+/**
+ * @param {string} path
+ * @param {string} text
+ */
 function write(path, text) {
   try {
     writeFileSync(`${path}.part`, text);
@@ -48,7 +55,11 @@ function save() {
   });
 }
 
-/** Asks a process to save before a signal ends it, and waits briefly for it to do so. */
+/**
+ * Asks a process to save before a signal ends it, and waits briefly for it to do so.
+ * @param {number} pid
+ * @param {string | number} signal
+ */
 function saveBefore(pid, signal = 'SIGTERM') {
   if (signal !== 'SIGKILL' && signal !== 'SIGTERM') return;
   if (pid === process.pid) return save();
@@ -76,21 +87,30 @@ function watchKills() {
   const { prototype } = childProcess.ChildProcess;
   const killChild = prototype.kill;
   prototype.kill = function (signal) {
-    saveBefore(this.pid, signal);
+    if (this.pid !== undefined) saveBefore(this.pid, signal);
     return killChild.call(this, signal);
   };
 }
 
-/** Returns Node's flags for a child. Tests of the sandbox itself get it as it is shipped, and a test runner gets no probe. */
+/**
+ * Returns Node's flags for a child. Tests of the sandbox itself get it as it is shipped, and a test runner
+ * gets no probe.
+ * @param {string[]} args
+ */
 function flagsFor(args) {
   if (args.includes('--test')) return [];
   if (!args.includes('--permission')) return [preload];
-  if (/\/(?:sandbox\.test|supervisor-fixture)\.ts$/.test(process.argv[1])) return [];
+  if (/\/(?:sandbox\.test|supervisor-fixture)\.ts$/.test(process.argv[1] ?? '')) return [];
   return args.some((arg) => /\/(?:engine|hsm)\/main\.[jt]s$/.test(arg)) ? [...sandboxGrants, preload] : [];
 }
 
+/**
+ * The method through which Node starts every asynchronous child. Node's types leave it out.
+ * @typedef {{ spawn(options: { file: string, args: string[], envPairs: string[] }): unknown }} Spawning
+ */
+
 function followChildren() {
-  const { prototype } = childProcess.ChildProcess;
+  const prototype = /** @type {Spawning} */ (/** @type {unknown} */ (childProcess.ChildProcess.prototype));
   const { spawn } = prototype;
   prototype.spawn = function (options) {
     if (options.file === process.execPath) options.args.splice(1, 0, ...flagsFor(options.args));
@@ -98,12 +118,19 @@ function followChildren() {
     else options.envPairs.push(`NODE_OPTIONS=${preload}`);
     return spawn.call(this, options);
   };
-  for (const name of ['spawnSync', 'execFileSync']) {
+  for (const name of /** @type {const} */ (['spawnSync', 'execFileSync'])) {
+    /** @type {(file: string, args: string[], options: object) => unknown} */
     const start = childProcess[name];
-    childProcess[name] = (file, args, options) =>
+    /** @type {typeof start} */
+    const startWithProbe = (file, args, options) =>
       start(file, file === process.execPath ? [...flagsFor(args), ...args] : args, options);
+    Object.assign(childProcess, { [name]: startWithProbe });
   }
   threads.Worker = class extends threads.Worker {
+    /**
+     * @param {string | URL} file
+     * @param {import('node:worker_threads').WorkerOptions} [options]
+     */
     constructor(file, options) {
       super(file, options?.execArgv ? { ...options, execArgv: [preload, ...options.execArgv] } : options);
     }
@@ -111,7 +138,10 @@ function followChildren() {
   syncBuiltinESMExports();
 }
 
-/** Code from Node's compile cache has no counters, so that cache is off. This one saves stripping the types. */
+/**
+ * Code from Node's compile cache has no counters, so that cache is off. This one saves stripping the types.
+ * @type {import('node:module').LoadHookSync}
+ */
 function load(url, context, next) {
   if (!url.startsWith('file:') || !url.endsWith('.ts')) return next(url, context);
   const path = `${stripped}/${hash('sha1', readFileSync(new URL(url)))}`;

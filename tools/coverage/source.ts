@@ -2,14 +2,19 @@
 import { hash } from 'node:crypto';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { parseAst } from 'rolldown/parseAst';
+import type { ESTree } from 'rolldown/utils';
 import { inRoot } from '../bootstrap/project.mjs';
 
 /** The folders on which all services rely to decide access and to keep data. */
 export const criticalFolders = [
-  'src/server/backup',
   'src/custody/rules',
+  'src/keys/algorithms',
   'src/keys/engine',
   'src/keys/hsm',
+  'src/keys/seal',
+  'src/keys/volume-host/store',
+  'src/policy',
+  'src/server/backup',
   'src/server/log',
   'src/server/operator/custodians',
   'src/server/orders',
@@ -17,28 +22,53 @@ export const criticalFolders = [
   'src/server/platform/auth',
   'src/server/platform/database',
   'src/server/seal',
-  'src/keys/volume-host/store',
+  'src/verify',
 ];
 
-export const isWithin = (path, folder) => `${path}/`.startsWith(`${folder}/`);
-export const isFunction = ({ type, body }) => /Function(?:Declaration|Expression)$/.test(type) && !!body;
+export type SyntaxNode = ESTree.Node;
+
+/** Offsets in a text, in characters. */
+export interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** A place to measure. */
+export interface Point extends Span {
+  readonly kind: 'statement' | 'function' | 'branch';
+  /** The index of a statement that always runs first. */
+  readonly after?: number | undefined;
+  /**
+   * For a missing `else`, which has no text: the index of the first arm. The `else` was taken if the `if` ran
+   * more often than that arm.
+   */
+  readonly minus?: number | undefined;
+  /** Set if V8 does not count the point. It then takes the count of `after`. */
+  readonly isUncounted?: boolean;
+}
+
+export const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
+export const isFunction = (node: SyntaxNode): node is SyntaxNode & { body: SyntaxNode } =>
+  /Function(?:Declaration|Expression)$/.test(node.type) && 'body' in node && !!node.body;
 export const listSources = () => globSync('src/**/*.ts').sort();
 
 /** Wraps a function of one argument so that it computes each result once. */
-export function cached(compute) {
-  const results = new Map();
-  return (key) => results.getOrInsertComputed(key, compute);
+export function cached<Key, Value>(compute: (key: Key) => Value) {
+  const results = new Map<Key, Value>();
+  return (key: Key) => results.getOrInsertComputed(key, compute);
 }
 
-export const textOf = cached((path) => (existsSync(inRoot(path)) ? readFileSync(inRoot(path), 'utf8') : ''));
-export const hashOf = cached((path) => hash('sha1', textOf(path)));
-export const lineStarts = (text) => [0, ...text.matchAll(/\n/g).map(({ index }) => index + 1)];
+export const textOf = cached((path: string) =>
+  existsSync(inRoot(path)) ? readFileSync(inRoot(path), 'utf8') : '',
+);
+export const hashOf = cached((path: string) => hash('sha1', textOf(path)));
+export const lineStarts = (text: string) => [0, ...text.matchAll(/\n/g).map(({ index }) => index + 1)];
 
 /** Calls `visit` with each node of the syntax tree, parents first. */
-export function walk(text, visit) {
-  const descend = (node) => {
+export function walk(text: string, visit: (node: SyntaxNode) => unknown) {
+  const descend = (node: unknown) => {
     if (node === null || typeof node !== 'object') return;
-    if (node.type) visit(node);
+    if ('type' in node) visit(node as SyntaxNode);
     for (const child of Object.values(node)) descend(child);
   };
   descend(parseAst(text, { lang: 'ts' }));
@@ -47,29 +77,26 @@ export function walk(text, visit) {
 const STATEMENT =
   /^(?:(?:Expression|If|Return|Throw|Break|Continue|Switch|Try|While|For\w*)Statement|VariableDeclaration)$/;
 
-function armsOf(node) {
+function armsOf(node: SyntaxNode): SyntaxNode[] {
   if (node.type === 'LogicalExpression') return [node.right];
   if (node.type === 'CatchClause') return [node.body];
   if (node.type === 'SwitchCase') return node.consequent.slice(0, 1);
-  return [node.consequent, node.alternate].filter(Boolean);
+  if (node.type !== 'IfStatement' && node.type !== 'ConditionalExpression') return [];
+  return node.alternate ? [node.consequent, node.alternate] : [node.consequent];
 }
 
-/**
- * Returns the points to measure, as `{ kind, start, end }`. `after` is the index of a statement that always runs first.
- * A missing `else` has no text: it was taken if the `if` ran more often than its first arm, whose index is `minus`.
- * If a point `isUncounted` by V8, it takes the count of `after`.
- */
-export function findPoints(text) {
-  const points = [];
-  const indexes = new Map();
-  const previous = new Map();
-  const add = (kind, node, more) => {
+/** Returns the points to measure. */
+export function findPoints(text: string) {
+  const points: Point[] = [];
+  const indexes = new Map<SyntaxNode | undefined, number>();
+  const previous = new Map<SyntaxNode, SyntaxNode | undefined>();
+  const add = (kind: Point['kind'], node: SyntaxNode, more?: Omit<Point, 'kind' | keyof Span>) => {
     const { start, end } = (node.type === 'BlockStatement' && node.body[0]) || node;
     return points.push({ kind, start, end, ...more }) - 1;
   };
-  const isStatement = ({ type }) => STATEMENT.test(type);
+  const isStatement = ({ type }: SyntaxNode) => STATEMENT.test(type);
   // After `a && (await b)`, V8 applies the count of `b` to what follows, up to the next `await` or control statement.
-  const isUncounted = (node) => {
+  const isUncounted = (node: SyntaxNode): boolean => {
     const before = previous.get(node);
     if (before?.type === 'TryStatement' && before.end > node.end) return true;
     if (before?.type !== 'ExpressionStatement' && before?.type !== 'VariableDeclaration') return false;
@@ -80,7 +107,8 @@ export function findPoints(text) {
   walk(text, (node) => {
     if (node.type === 'TryStatement') previous.set(node.block, node);
     if (node.type === 'BlockStatement' || node.type === 'SwitchCase') {
-      const list = (node.body ?? node.consequent).filter(isStatement);
+      const children: SyntaxNode[] = node.type === 'SwitchCase' ? node.consequent : node.body;
+      const list = children.filter(isStatement);
       for (const [index, each] of list.entries()) previous.set(each, list[index - 1] ?? previous.get(node));
     }
     if (isStatement(node))
@@ -96,4 +124,4 @@ export function findPoints(text) {
   return points;
 }
 
-export const pointsOf = cached((path) => findPoints(textOf(path)));
+export const pointsOf = cached((path: string) => findPoints(textOf(path)));

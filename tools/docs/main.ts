@@ -1,12 +1,19 @@
-/** npm run docs: builds the documentation's site into site/dist/. With `-- --serve`, it then serves the site on loopback. */
-import { runInForeground } from '../bootstrap/foreground.mjs';
-import { ensureInstalled, ensurePackageInstalled } from '../bootstrap/install.mjs';
+/**
+ * npm run docs: builds the documentation's site into site/dist/.
+ *   --serve       then serves the site on loopback
+ *   --pictures    redraws the pictures in docs/images/ instead
+ */
+import { pathToFileURL } from 'node:url';
+import { ensurePackageInstalled } from '../bootstrap/install.mjs';
 import { Failure, inRoot, main } from '../bootstrap/project.mjs';
+import { drawPictures } from './pictures.ts';
 
 await main(async () => {
-  const args = process.argv.slice(2);
-  if (args.some((arg) => arg !== '--serve')) throw new Failure('Usage: npm run docs [-- --serve]');
-  await ensureInstalled();
+  const option = process.argv.slice(2).join(' ');
+  if (!['', '--serve', '--pictures'].includes(option))
+    throw new Failure('Usage: npm run docs [-- --serve | --pictures]');
   await ensurePackageInstalled('site');
-  runInForeground('site generator', [inRoot('site', 'build.mjs'), ...args]);
+  if (option === '--pictures') await drawPictures();
+  // The site is a package of its own, so it can be loaded only after that install.
+  else await import(pathToFileURL(inRoot('site', 'build.mjs')).href);
 });

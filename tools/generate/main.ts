@@ -1,8 +1,7 @@
-/** npm run generate: rewrites all generated files by running each tools/generate-*.ts. */
+/** npm run generate: rewrites all generated files by running each other file of this folder. */
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 
 /**
@@ -11,15 +10,16 @@ import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs
  */
 const parts = ['package.json', 'biome.json', '.gitignore', 'src', 'tools', 'docs', 'schemas', 'packaging'];
 
-const generators = (root) =>
-  readdirSync(join(root, 'tools')).filter((name) => /^generate-.*\.ts$/.test(name));
+/** Code that generators import is in parts/. */
+const generators = (root: string) =>
+  readdirSync(join(root, 'tools/generate')).filter((name) => name.endsWith('.ts') && name !== 'main.ts');
 
 export const generate = async (root = inRoot()) => {
   // The other generators import the services, which import their shapes. The last one counts the lines of src/.
-  const rank = (name) => ({ 'generate-shapes.ts': 0, 'generate-architecture.ts': 2 })[name] ?? 1;
+  const rank = (name: string) => ({ 'shapes.ts': 0, 'architecture.ts': 2 })[name] ?? 1;
   for (const name of generators(root).sort((a, b) => rank(a) - rank(b))) {
-    const { code, output } = await run(pinnedNode, [join(root, 'tools', name)], { capture: true });
-    if (code !== 0) throw new Failure(`tools/${name} failed:\n${output}`);
+    const { code, output } = await run(pinnedNode, [join(root, 'tools/generate', name)], { capture: true });
+    if (code !== 0) throw new Failure(`tools/generate/${name} failed:\n${output}`);
   }
 };
 
@@ -41,12 +41,13 @@ export const checkGenerated = async () => {
 };
 
 /** Lists files recursively, so that output in an unexpected place is compared too. */
-const filesOf = (folder) =>
+const filesOf = (folder: string) =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name).slice(folder.length + 1))
     .sort();
 
-const sameFile = (path, other) => existsSync(path) && readFileSync(path).equals(readFileSync(other));
+const sameFile = (path: string, other: string) =>
+  existsSync(path) && readFileSync(path).equals(readFileSync(other));
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) await main(() => generate());
+if (import.meta.main) await main(() => generate());

@@ -7,22 +7,25 @@ import { createWriteStream, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
-import { packTar } from 'modern-tar/fs';
+import { packTar, type TarSource } from 'modern-tar/fs';
 
 const [folder, archive, level] = process.argv.slice(2);
+if (!folder || !archive || !level) throw new Error('Give a folder, a target and a gzip level.');
 
 /** The time is the one that `npm pack` uses. Some programs treat a time of zero as missing. */
 const fixed = { uid: 0, gid: 0, uname: '', gname: '', mtime: new Date('1985-10-26T08:15:00Z') };
 
-const entries = ['', ...readdirSync(folder, { recursive: true })].sort().map((path) => {
-  const source = join(folder, path);
-  const target = join(basename(folder), path);
-  const stat = statSync(source);
-  // The type 'directory' would add the folder's files again, in the file system's order.
-  return stat.isDirectory()
-    ? { ...fixed, type: 'content', content: null, target: `${target}/`, mode: 0o755 }
-    : { ...fixed, type: 'file', source, target, mode: stat.mode & 0o100 ? 0o755 : 0o644 };
-});
+const entries = ['', ...readdirSync(folder, { recursive: true, encoding: 'utf8' })]
+  .sort()
+  .map((path): TarSource => {
+    const source = join(folder, path);
+    const target = join(basename(folder), path);
+    const stat = statSync(source);
+    // The type 'directory' would add the folder's files again, in the file system's order.
+    return stat.isDirectory()
+      ? { ...fixed, type: 'content', content: null, target: `${target}/`, mode: 0o755 }
+      : { ...fixed, type: 'file', source, target, mode: stat.mode & 0o100 ? 0o755 : 0o644 };
+  });
 
 await pipeline(
   // zlib's output can depend on how its input is split, so it gets one piece.

@@ -1,7 +1,9 @@
-/** npm run build: writes the published programs and the store's migrations to dist/, or to the given folder. */
+/**
+ * node tools/release/build.ts [folder]: writes the published programs and the store's migrations to dist/, or
+ * to the given folder.
+ */
 import { chmodSync, cpSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 
 const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
@@ -9,7 +11,7 @@ const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/databa
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
  */
-export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap = '') => {
+export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap: '' | 'hidden' = '') => {
   const made = `${folder}.${process.pid}`;
   const { code, output } = await run(
     pinnedNode,
@@ -26,7 +28,7 @@ export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap
   return join(folder, 'main.js');
 };
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+if (import.meta.main) {
   const [folder] = process.argv.slice(2);
   await main(() => build(folder && resolve(folder)));
 }

@@ -1,16 +1,17 @@
 /**
- * node tools/release/bundle.ts <folder> [module] [sourcemap]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
+ * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
  * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
- * Coverage names a kind of source map, as in Rolldown's option.
+ * Coverage asks for `hidden` source maps, which no bundle refers to.
  */
 import { basename } from 'node:path';
-import { rolldown } from 'rolldown';
+import { type OutputOptions, type Plugin, rolldown } from 'rolldown';
 import { programs } from '../../src/base/program-file.ts';
 import { inRoot } from '../bootstrap/project.mjs';
 
 const [dir, frontModule, sourcemap] = process.argv.slice(2);
+if (!dir) throw new Error('Give a folder for the bundles.');
 
-const addToFront = {
+const addToFront: Plugin = {
   name: 'add-to-front',
   transform: {
     filter: { id: /src\/server\/front\/main\.ts$/ },
@@ -19,7 +20,7 @@ const addToFront = {
 };
 
 /** The clients of AWS's SDK are taken as ES modules, from which unused commands can be dropped. That saves 3.6 MB. */
-const awsModules = {
+const awsModules: Plugin = {
   name: 'aws-modules',
   resolveId: {
     filter: { id: /^@aws-sdk\/client-[\w-]+$/ },
@@ -33,7 +34,7 @@ const awsModules = {
  * When an ES module imports one of Node's modules, Node reads all its properties, also those that load more code on first
  * use. For `node:http` that is its WebSocket client, which no command needs. CommonJS reads them on demand.
  */
-const lazyBuiltins = {
+const lazyBuiltins: Plugin = {
   name: 'lazy-builtins',
   resolveId: {
     filter: { id: /^node:(http|util)$/ },
@@ -45,7 +46,10 @@ const lazyBuiltins = {
   },
 };
 
-const bundle = async (names, codeSplitting) => {
+const bundle = async (
+  names: readonly string[],
+  codeSplitting: NonNullable<OutputOptions['codeSplitting']>,
+) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
   const sources = await rolldown({
     input,
@@ -57,7 +61,7 @@ const bundle = async (names, codeSplitting) => {
     entryFileNames: '[name].js',
     chunkFileNames: 'shared/[name].js',
     codeSplitting,
-    sourcemap: sourcemap || false,
+    sourcemap: sourcemap === 'hidden' && sourcemap,
   });
 };
 

@@ -2,13 +2,26 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { inRoot } from '../bootstrap/project.mjs';
 
-const lockedIn = (folder) =>
-  Object.entries(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
+interface Component {
+  readonly name: string;
+  readonly version: string;
+  readonly license: string;
+}
+
+/** An entry of `packages` in a lock file. */
+interface Locked extends Omit<Component, 'name'> {
+  readonly integrity: string;
+  readonly dev?: boolean;
+  readonly bin?: { readonly node?: string };
+}
+
+const lockedIn = (folder: string) =>
+  Object.entries<Locked>(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
     .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(folder, path)))
     .map(([path, locked]) => ({
       ...locked,
       path: `${folder}/${path}`,
-      name: path.split('node_modules/').at(-1),
+      name: path.split('node_modules/').at(-1) ?? path,
     }));
 
 /** Those of the server and of the console. A package that both use is listed once. */
@@ -31,7 +44,7 @@ export const licenceNotices = () =>
     ])
     .join('\n\n');
 
-const component = (type, { name, version, license }) => ({
+const component = (type: 'application' | 'library', { name, version, license }: Component) => ({
   type,
   name,
   version,
@@ -39,7 +52,7 @@ const component = (type, { name, version, license }) => ({
 });
 
 /** Returns a CycloneDX 1.5 document. The hashes are those of the registry's tarballs. */
-export const billOfMaterials = (product) => ({
+export const billOfMaterials = (product: Component) => ({
   bomFormat: 'CycloneDX',
   specVersion: '1.5',
   version: 1,

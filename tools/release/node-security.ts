@@ -1,28 +1,30 @@
 /**
- * npm run node-security: lists Node's security releases that are newer than the versions pinned in package.json. It
- * reads the changelog in the registry's newest Node package, or else in the installed one.
+ * Lists Node's security releases that are newer than the versions pinned in package.json. It reads the
+ * changelog in the registry's newest Node package, or else in the installed one. `npm run verify` prints the
+ * list, and so does running this file.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { npm } from '../bootstrap/install.mjs';
 import { inRoot, main, run } from '../bootstrap/project.mjs';
 
 /** If the registry is slow or unreachable, give up early and use the installed changelog. */
 const FETCH_OPTIONS = ['--fetch-retries=0', '--fetch-timeout=20000', '--loglevel=error'];
 
-const numbers = (version) => version.split('.').map(Number);
-export const isNewer = (version, other) => {
-  const [a, b] = [numbers(version), numbers(other)];
-  const differs = a.findIndex((number, i) => number !== b[i]);
-  return differs !== -1 && a[differs] > b[differs];
+/** Maps the names of packages to versions. */
+type Versions = Readonly<Record<string, string>>;
+
+const numbers = (version: string) => version.split('.').map(Number);
+export const isNewer = (version: string, other: string) => {
+  const differences = numbers(version).map((number, i) => number - (numbers(other)[i] ?? 0));
+  return (differences.find((difference) => difference !== 0) ?? 0) > 0;
 };
-const newest = (versions) =>
+const newest = (versions: readonly string[]) =>
   versions.reduce((best, version) => (isNewer(version, best) ? version : best), '0.0.0');
 
 /** Returns the versions that Node's CHANGELOG.md marks as security releases. */
-export const securityReleases = (changelog) =>
+export const securityReleases = (changelog: string) =>
   changelog
     .split(/^## /m)
     .filter((notes) => /^This is a security release\.?$/m.test(notes))
@@ -32,7 +34,7 @@ export const securityReleases = (changelog) =>
  * Returns a line for each pinned package that lacks a security release. `available` maps packages to their newest
  * version in the registry, if known.
  */
-export const lackingLines = (pins, available, releases) =>
+export const lackingLines = (pins: Versions, available: Versions, releases: readonly string[]) =>
   Object.entries(pins).flatMap(([name, pinned]) => {
     const lacking = releases.filter((version) => isNewer(version, pinned));
     if (lacking.length === 0) return [];
@@ -49,35 +51,31 @@ export const lackingLines = (pins, available, releases) =>
 const pinsOf = () => {
   const { optionalDependencies } = JSON.parse(readFileSync(inRoot('package.json'), 'utf8'));
   return Object.fromEntries(
-    Object.entries(optionalDependencies).filter(([name]) => name.startsWith('node-')),
+    Object.entries<string>(optionalDependencies).filter(([name]) => name.startsWith('node-')),
   );
 };
 
 /** Returns the newest version with the same major number. Undefined if the registry does not answer. */
-const newestInRegistry = async (name, pinned) => {
+const newestInRegistry = async (name: string, pinned: string) => {
   const { code, output } = await npm(['view', name, 'versions', '--json', ...FETCH_OPTIONS], {
     capture: true,
   });
   if (code !== 0) return undefined;
   const major = `${numbers(pinned)[0]}.`;
-  return newest(
-    JSON.parse(output).filter((version) => /^[0-9.]+$/.test(version) && version.startsWith(major)),
-  );
+  const versions: readonly string[] = JSON.parse(output);
+  return newest(versions.filter((version) => /^[0-9.]+$/.test(version) && version.startsWith(major)));
 };
 
-const installedChangelog = (pins) => {
-  for (const name of Object.keys(pins)) {
+const installedChangelog = (pins: Versions) => {
+  for (const [name, version] of Object.entries(pins)) {
     try {
-      return {
-        version: pins[name],
-        text: readFileSync(inRoot('node_modules', name, 'CHANGELOG.md'), 'utf8'),
-      };
+      return { version, text: readFileSync(inRoot('node_modules', name, 'CHANGELOG.md'), 'utf8') };
     } catch {} // The package is for another platform, so it is not installed.
   }
   return { version: '0.0.0', text: '' };
 };
 
-const changelogOf = async (name, version) => {
+const changelogOf = async (name: string, version: string) => {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-node-'));
   try {
     const pack = ['pack', `${name}@${version}`, '--pack-destination', folder, ...FETCH_OPTIONS];
@@ -95,19 +93,23 @@ const changelogOf = async (name, version) => {
 export const nodeSecurity = async () => {
   const pins = pinsOf();
   const found = await Promise.all(
-    Object.entries(pins).map(async ([name, pinned]) => [name, await newestInRegistry(name, pinned)]),
+    Object.entries(pins).map(async ([name, pinned]) => ({
+      name,
+      version: await newestInRegistry(name, pinned),
+    })),
   ).catch(() => []);
-  const available = Object.fromEntries(found.filter(([, version]) => version !== undefined));
+  const available = Object.fromEntries(
+    found.flatMap(({ name, version }) => (version === undefined ? [] : [[name, version]])),
+  );
   const installed = installedChangelog(pins);
   const latest = newest(Object.values(available));
   const name = Object.keys(available).find((name) => available[name] === latest);
   const isKnown = name === undefined || !isNewer(latest, installed.version);
   const text = isKnown ? undefined : await changelogOf(name, latest).catch(() => undefined);
   const lines = lackingLines(pins, available, securityReleases(text ?? installed.text));
-  const offline = found.length === 0 || found.some(([, version]) => version === undefined);
+  const offline = found.length === 0 || found.some(({ version }) => version === undefined);
   if (offline) lines.push(`known up to Node ${installed.version}: the registry did not answer`);
   return lines.length === 0 ? ['the pinned Node has every security release'] : lines;
 };
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href)
-  await main(async () => console.log((await nodeSecurity()).join('\n')));
+if (import.meta.main) await main(async () => console.log((await nodeSecurity()).join('\n')));

@@ -9,11 +9,10 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build } from './build.ts';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
-import { billOfMaterials, licenceNotices } from './dependencies.ts';
-import { ensureInstalled } from '../bootstrap/install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { build } from './build.ts';
+import { billOfMaterials, licenceNotices } from './dependencies.ts';
 
 const { name, version, description, license, type, bin, exports, files } = JSON.parse(
   readFileSync(inRoot('package.json'), 'utf8'),
@@ -21,10 +20,11 @@ const { name, version, description, license, type, bin, exports, files } = JSON.
 const release = `${name}-${version}`;
 const { platform, arch } = process;
 
-const writeJson = (path, value) => writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
+const writeJson = (path: string, value: unknown) =>
+  writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
 
 /** Archives the folder. Its manifest has no dependencies and no scripts, so an install only unpacks it. */
-async function pack(folder, requirements, target, level) {
+async function pack(folder: string, requirements: object, target: string, level: string) {
   console.log(`Writing ${target} ...`);
   writeJson(join(folder, 'package.json'), {
     name,
@@ -41,7 +41,7 @@ async function pack(folder, requirements, target, level) {
   if (code !== 0) throw new Failure(`${target} could not be written:\n${output}`);
 }
 
-async function writeRelease(folder, out, level) {
+async function writeRelease(folder: string, out: string, level: string) {
   const names = {
     portable: `${release}-without-node.tgz`,
     complete: `${release}-${platform}-${arch}.tgz`,
@@ -59,7 +59,7 @@ async function writeRelease(folder, out, level) {
   cpSync(realpathSync(pinnedNode), join(folder, 'libexec', 'node'));
   await pack(folder, { os: [platform], cpu: [arch] }, join(out, names.complete), level);
   writeJson(join(out, names.sbom), billOfMaterials({ name, version, license }));
-  const sumOf = (file) =>
+  const sumOf = (file: string) =>
     createHash('sha256')
       .update(readFileSync(join(out, file)))
       .digest('hex');
@@ -73,14 +73,9 @@ async function writeRelease(folder, out, level) {
 }
 
 await main(async () => {
-  if (process.env.npm_lifecycle_event === 'prepack')
-    throw new Failure(
-      'Use `npm run package`: `npm pack` would link our Node into every project that installs the result.',
-    );
   const { values } = parseArgs({ options: { out: { type: 'string' }, compression: { type: 'string' } } });
   const { out = inRoot('release'), compression = '6' } = values;
   if (!/^[0-9]$/.test(compression)) throw new Failure('--compression takes a number from 0 to 9.');
-  await ensureInstalled();
   await ensureConsoleInstalled();
   const work = mkdtempSync(join(tmpdir(), 'lockholm-package-'));
   try {

@@ -11,9 +11,13 @@ const args = process.argv.slice(2);
 const files = args.every((arg) => arg.startsWith('--')) ? ['test/server/services/s3/*.test.ts'] : [];
 const store = await startLockholmStore();
 const env = { ...process.env, TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}` };
-const tests = spawn(process.execPath, [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args], {
-  env,
-  stdio: 'inherit',
-});
+const tests = spawn(
+  process.execPath,
+  [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args],
+  {
+    env,
+    stdio: 'inherit',
+  },
+);
 const [code] = await once(tests, 'exit').finally(() => store.stop());
 process.exitCode = code ?? 1;

@@ -4,7 +4,6 @@
  */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main } from '../bootstrap/project.mjs';
 import { ensureVenv } from './python-venv.ts';
 
@@ -18,7 +17,7 @@ const ensureTestClients = async () => {
 /** Maps wrapper scripts to programs that tests run in a long-lived server, because loading dominates their run time. */
 const served = { aws: 'aws', 'served-python': 'python' };
 
-const writeScript = (name, program) => {
+const writeScript = (name: string, program: string) => {
   const script = `#!/bin/sh
 folder=$(dirname "$0")
 exec "$folder/python" -I -S "$folder/../../../support/python/client.py" ${program} "$@"
@@ -30,7 +29,7 @@ exec "$folder/python" -I -S "$folder/../../../support/python/client.py" ${progra
  * Installs the clients, runs `body` while their servers are running, and returns its result. If they cannot be
  * installed, `body` still runs, and the tests that need them report it (test/support/programs.ts).
  */
-export const withTestClients = async (body) => {
+export const withTestClients = async <T>(body: () => Promise<T>): Promise<T> => {
   try {
     await ensureTestClients();
   } catch (error) {
@@ -49,4 +48,4 @@ export const withTestClients = async (body) => {
   }
 };
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) await main(ensureTestClients);
+if (import.meta.main) await main(ensureTestClients);

@@ -30,9 +30,13 @@ const env = {
   TEST_DATABASE: await postgres.createDatabase(),
   TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}`,
 };
-const tests = spawn(process.execPath, [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args], {
-  env,
-  stdio: 'inherit',
-});
+const tests = spawn(
+  process.execPath,
+  [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args],
+  {
+    env,
+    stdio: 'inherit',
+  },
+);
 const [code] = await once(tests, 'exit');
 process.exitCode = code ?? 1;

@@ -5,10 +5,9 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { Failure, main, run } from '../bootstrap/project.mjs';
 
-export const ensureVenv = async (venv, requirementsFile) => {
+export const ensureVenv = async (venv: string, requirementsFile: string) => {
   const stamp = `${venv}/.installed-requirements`;
   const wanted = createHash('sha256').update(readFileSync(requirementsFile)).digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return;
@@ -26,9 +25,9 @@ export const ensureVenv = async (venv, requirementsFile) => {
 /**
  * Debian's python3 comes without the packages that `python3 -m venv` needs; virtualenv from PyPI does not need them.
  */
-const makeVenv = async (venv) => {
+const makeVenv = async (venv: string) => {
   mkdirSync(dirname(venv), { recursive: true });
-  const python = (args, env = {}) =>
+  const python = (args: readonly string[], env = {}) =>
     run('python3', args, { capture: true, env }).catch((error) => ({ code: 127, output: error.message }));
   const plain = await python(['-m', 'venv', venv]);
   if (plain.code === 0) return;
@@ -53,7 +52,8 @@ ${plain.output.trim()}
 On Debian or Ubuntu: apt-get install python3 python3-venv`);
 };
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+if (import.meta.main) {
   const [folder, requirementsFile] = process.argv.slice(2);
+  if (!folder || !requirementsFile) throw new Error('Give a folder and a requirements file.');
   await main(() => ensureVenv(folder, requirementsFile));
 }

@@ -5,20 +5,25 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
-import { spec } from 'node:test/reporters';
+import { spec, type TestEvent } from 'node:test/reporters';
 
-const { TEST_RESULTS, TEST_NOTE } = process.env;
+const { TEST_RESULTS = '', TEST_NOTE = '' } = process.env;
 const SLOWEST = 10;
 
-function listSlowest(results) {
+interface FileResult {
+  readonly seconds: number;
+  readonly file: string;
+}
+
+function listSlowest(results: readonly FileResult[]) {
   if (results.length < 2) return '';
   const slowest = results.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
   const lines = slowest.map(({ seconds, file }) => `${seconds.toFixed(1).padStart(7)} s  ${file}\n`);
   return `\nSlowest files:\n${lines.join('')}\n`;
 }
 
-async function* recordFiles(events) {
-  const results = [];
+async function* recordFiles(events: AsyncIterable<TestEvent>) {
+  const results: FileResult[] = [];
   writeFileSync(TEST_RESULTS, '');
   for await (const event of events) {
     const { type, data } = event;
@@ -37,6 +42,6 @@ async function* recordFiles(events) {
   }
 }
 
-export default async function* report(events) {
+export default async function* report(events: AsyncIterable<TestEvent>) {
   yield* Readable.from(recordFiles(events)).compose(new spec());
 }

@@ -1,10 +1,10 @@
-/** The part of test.mjs that needs the pinned Node: it selects the files, builds the program, and runs the tests. */
+/** The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them. */
 import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { build } from '../release/build.ts';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { build } from '../release/build.ts';
 import { withTestClients } from './clients.ts';
 
 /** The timeout per test, far longer than any working test takes. */
@@ -14,18 +14,18 @@ const concurrency = 2 * availableParallelism();
 /** The only programs beside Node that the first tier can start. POSIX requires them of every system. */
 const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
 
-const isSystemTest = (file) => file.endsWith('.system.test.ts');
-const isPlatformTest = (file) => file.endsWith('.platform.test.ts');
+const isSystemTest = (file: string) => file.endsWith('.system.test.ts');
+const isPlatformTest = (file: string) => file.endsWith('.platform.test.ts');
 const TIERS = ['--system', '--platforms'];
 
-function findFiles(pattern) {
+function findFiles(pattern: string) {
   const files = globSync(pattern).sort();
   if (files.length === 0) throw new Failure(`No test file matches ${pattern}.`);
   return files;
 }
 
 /** Returns the files to run, a name for the selection, and a note on what it leaves out. */
-function select(args) {
+function select(args: readonly string[]) {
   const patterns = args.filter((arg) => !arg.startsWith('--'));
   if (patterns.length > 0) return { name: 'named', files: patterns.flatMap(findFiles), note: '' };
   const all = findFiles('test/**/*.test.ts');
@@ -38,12 +38,12 @@ function select(args) {
 }
 
 /** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
-async function withOnlyNode(body) {
+async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-path-'));
   try {
     symlinkSync(pinnedNode, join(folder, 'node'));
     for (const name of POSIX_PROGRAMS) {
-      const found = process.env.PATH.split(delimiter).find((each) => existsSync(join(each, name)));
+      const found = process.env.PATH?.split(delimiter).find((each) => existsSync(join(each, name)));
       if (found !== undefined) symlinkSync(join(found, name), join(folder, name));
     }
     return await body({ PATH: folder });
@@ -59,7 +59,7 @@ await main(async () => {
     '--test',
     // Each test of a platform runs whole machines or a cluster, and they share one build of the package.
     `--test-concurrency=${files.some(isPlatformTest) ? 1 : concurrency}`,
-    '--test-reporter=./tools/test-reporter.mjs',
+    '--test-reporter=./tools/test/reporter.ts',
     `--test-timeout=${TIMEOUT_MS}`,
     ...args.filter((arg) => arg.startsWith('--') && !TIERS.includes(arg)),
   ];
@@ -71,7 +71,8 @@ await main(async () => {
     TEST_RESULTS: join(cache, `results-${name}.tsv`),
     TEST_NOTE: note,
   };
-  const runTests = (more) => run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
+  const runTests = (more?: NodeJS.ProcessEnv) =>
+    run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
   const needsPrograms = files.some((file) => isSystemTest(file) || isPlatformTest(file));
   const { code } = await (needsPrograms ? withTestClients(runTests) : withOnlyNode(runTests));
   process.exitCode = code;

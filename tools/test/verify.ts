@@ -1,15 +1,13 @@
 /**
  * npm run verify: runs all checks that must pass before a change lands, and stops at the first failure.
- * It works on a fresh clone.
  */
 
 import { ensureConsoleInstalled } from '../bootstrap/console.mjs';
-import { checkGenerated } from '../generate/main.ts';
-import { ensureInstalled } from '../bootstrap/install.mjs';
-import { nodeSecurity } from '../release/node-security.ts';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { checkGenerated } from '../generate/main.ts';
+import { nodeSecurity } from '../release/node-security.ts';
 
-const step = async (name, body) => {
+const step = async (name: string, body: () => Promise<void>) => {
   const started = Date.now();
   process.stdout.write(`${name} ... `);
   try {
@@ -21,13 +19,12 @@ const step = async (name, body) => {
   console.log(`${((Date.now() - started) / 1000).toFixed(1)} s`);
 };
 
-const tool = async (name, args) => {
+const tool = async (name: string, args: readonly string[]) => {
   const { code, output } = await run(inRoot('node_modules', '.bin', name), args, { capture: true });
   if (code !== 0) throw new Failure(output);
 };
 
 await main(async () => {
-  await ensureInstalled();
   await step('format and lint', () => tool('biome', ['check', '--error-on-warnings', '.']));
   await step('types', () => tool('tsc', ['--noEmit']));
   await step('types of the console', async () => {

@@ -15,6 +15,6 @@ export async function offerConsole({ data, endpoint }: Server): Promise<void> {
   // Output that is not a terminal may be a log, which must not get a link.
   if (process.stdout.isTTY)
     line(`  Sign in, once, within five minutes: ${(await lockholm('console', '--data', data)).trim()}`);
-  line(`  For a new link: npm run -s lockholm -- console --data ${data}`);
+  line(`  For a new link: bin/lockholm console --data ${data}`);
   line('  Press Ctrl-C to stop the server.');
 }

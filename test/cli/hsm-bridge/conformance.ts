@@ -1,5 +1,5 @@
 /**
- * `npm run pkcs11-check`: runs PyPI's pkcs11-check against a cluster and against SoftHSM, both behind the same p11-kit.
+ * `npm run soak -- pkcs11`: runs PyPI's pkcs11-check against a cluster and against SoftHSM, both behind the same p11-kit.
  * It lists the cases that the cluster does not pass, and fails if it passes fewer than 95 % as many as SoftHSM.
  */
 import { execFileSync, spawn } from 'node:child_process';

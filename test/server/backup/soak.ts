@@ -1,4 +1,4 @@
-/** npm run soak:backup [-- ROUNDS] */
+/** npm run soak -- backup [ROUNDS] */
 import { startSite, survivesDisasters } from './site.ts';
 
 const rounds = Number(process.argv[2] ?? 20);

@@ -44,5 +44,8 @@ test('the example service compiles, and passes the acceptance suite', () => {
   };
   run('tools/generate/main.ts');
   run('node_modules/.bin/tsc', '--noEmit');
-  assert.match(run('tools/bootstrap/test.mjs', 'test/server/services/*.test.ts'), /notes:note: the tagging API/);
+  assert.match(
+    run('tools/bootstrap/test.mjs', 'test/server/services/*.test.ts'),
+    /notes:note: the tagging API/,
+  );
 });

@@ -14,7 +14,8 @@ import { readCredentials } from '../../system/clients/environment.ts';
 await requirePrograms('postgres');
 
 function cluster(t: TestContext, ...args: string[]) {
-  const child = spawn(process.execPath, [join(import.meta.dirname, '../../../tools/cluster.mjs'), ...args]);
+  const launcher = join(import.meta.dirname, '../../../tools/bootstrap/launch.mjs');
+  const child = spawn(process.execPath, [launcher, '--foreground', 'tools/cluster/main.ts', ...args]);
   const running = {
     output: '',
     stop: () => child.kill('SIGINT'),

@@ -1,6 +1,6 @@
 /**
  * Failovers to an asynchronous standby, with a backup repository. The tests run in order on one site.
- * `npm run soak:failovers` repeats the first kind FAILOVERS times.
+ * `npm run soak -- failovers` repeats the first kind FAILOVERS times.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';

@@ -1,0 +1,45 @@
+/** Chooses a program by its name, for `npm run bench` and `npm run soak`. */
+import { pinnedNode, run } from '../bootstrap/project.mjs';
+import { build } from '../release/build.ts';
+
+export interface NamedProgram {
+  /** A path from the clone's root. */
+  readonly file: string;
+  /** One line for the list of names. */
+  readonly about: string;
+  /** Whether its servers run from a fresh build in dist/, as published, instead of from source. */
+  readonly needsBuild?: boolean;
+  /** Environment variables that apply unless the caller has set them. */
+  readonly defaults?: Readonly<Record<string, string>>;
+}
+
+export type NamedPrograms = Readonly<Record<string, NamedProgram>>;
+
+export function listNames(script: string, programs: NamedPrograms): string {
+  const lines = Object.entries(programs).map(([name, { about }]) => `  ${name.padEnd(10)} ${about}`);
+  return `npm run ${script} -- NAME [arguments]\n\n${lines.join('\n')}`;
+}
+
+/**
+ * Runs the program that the first argument names, with the other arguments, and returns its exit code. For an
+ * unknown name it lists the names, and returns 2.
+ */
+export async function runNamed(
+  script: string,
+  programs: NamedPrograms,
+  [name = '', ...args]: readonly string[],
+): Promise<number> {
+  const program = new Map(Object.entries(programs)).get(name);
+  if (program === undefined) {
+    console.error(`Choose one of these names:\n\n${listNames(script, programs)}`);
+    return 2;
+  }
+  const env = {
+    ...program.defaults,
+    ...process.env,
+    ...(program.needsBuild && { TESTED_PROGRAM: await build() }),
+    // An installed server has no such cache, so it would flatter the measured starts.
+    NODE_COMPILE_CACHE: undefined,
+  };
+  return (await run(pinnedNode, [program.file, ...args], { env })).code;
+}

@@ -1,0 +1,35 @@
+/** npm run soak -- NAME: runs one of the checks that take too long for `npm run verify`. */
+import { main } from '../bootstrap/project.mjs';
+import { type NamedPrograms, runNamed } from './named-programs.ts';
+
+const soaks: NamedPrograms = {
+  backup: {
+    file: 'test/server/backup/soak.ts',
+    about: 'kills a busy server, deletes its folder and restores it',
+  },
+  failovers: {
+    file: 'test/server/backup/recover/with-repository.system.test.ts',
+    about: 'fails two nodes over to a lagging standby under load, FAILOVERS times',
+    needsBuild: true,
+    defaults: { FAILOVERS: '20' },
+  },
+  events: {
+    file: 'test/system/events/events.system.test.ts',
+    about: 'repeats each ordinary event EVENT_ROUNDS times',
+    needsBuild: true,
+    defaults: { EVENT_ROUNDS: '10' },
+  },
+  fuzz: {
+    file: 'test/fuzz/parsers.test.ts',
+    about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as npm test',
+    defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
+  },
+  pkcs11: {
+    file: 'test/cli/hsm-bridge/conformance.ts',
+    about: 'runs a PKCS#11 conformance suite against a cluster and SoftHSM',
+  },
+};
+
+await main(async () => {
+  process.exitCode = await runNamed('soak', soaks, process.argv.slice(2));
+});
