@@ -21,11 +21,14 @@ const verdict = (given: Verdict, actor: Actor): VerdictReport => ({
 
 const detectionOrder = ['nobody', "the operator's log only", 'the tenant independently'] as const;
 
-/** Returns who would notice the least noticeable way. Ways that need the tenant are skipped, since it takes part. */
+/**
+ * Returns who would notice the best hidden way. Ways that need the tenant are skipped, because the tenant
+ * knows of those anyway.
+ */
 function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
   const ways = 'ways' in given ? given.ways : [];
-  const unaware = ways.filter(({ needs }) => needs.every(({ letter }) => letter !== 'T'));
-  const seenBy = detectionOrder.find((sight) => unaware.some((way) => way.seenBy === sight));
+  const waysWithoutTenant = ways.filter(({ needs }) => needs.every(({ letter }) => letter !== 'T'));
+  const seenBy = detectionOrder.find((sight) => waysWithoutTenant.some((way) => way.seenBy === sight));
   return seenBy === undefined ? {} : { seenBy };
 }
 
@@ -39,8 +42,8 @@ export interface VerdictReport {
   /** Set if an unknown party may have the material. Checks then treat the verdict as `alone`. */
   readonly notKnown?: true;
   /**
-   * The actors who would notice the least noticeable way. Absent if none is on record, or if the tenant takes part in
-   * each.
+   * The party that would notice the best hidden way. Absent if no way is on record, or if every way needs the
+   * tenant.
    */
   readonly seenBy?: NoticedBy;
 }

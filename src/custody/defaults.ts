@@ -1,6 +1,12 @@
 /**
- * Worst-case defaults for missing facts. Each function below fills one kind of gap with facts marked `assumed`, so that
- * the rules get complete input and the reader can see what was assumed.
+ * Fills the gaps in a list of facts with the worst case.
+ *
+ * The rules derive access only from facts, so a missing fact would look like safety. For example, if no fact
+ * names the root user of a host, no party could read its memory, and the answer would be a false "No".
+ *
+ * Each function below fills one kind of gap. The facts that it adds have the basis `assumed`, so the report
+ * can list them, and a declaration can replace them. The order of the functions matters: for example,
+ * `assumeRoots` needs the hosts that `assumeHosts` has filled in.
  */
 import { assumed, withBasis } from './basis.ts';
 import {
@@ -20,7 +26,17 @@ export const NETWORK = 'whoever is on the network path';
 
 /** Returns the facts with all defaults added, in a deterministic order. */
 export function withDefaults({ at, facts }: Facts): Facts {
-  const steps = [hosts, roots, users, wrapping, origins, solePossession, passphrases, openNetwork, parties];
+  const steps = [
+    assumeHosts,
+    assumeRoots,
+    assumeUsers,
+    assumeExtractable,
+    assumeOrigins,
+    addSoleKeepers,
+    assumeWeakPassphrases,
+    assumeOpenNetwork,
+    assumeOwners,
+  ];
   return { at, facts: steps.reduce<readonly Fact[]>((known, step) => step(known), facts) };
 }
 
@@ -28,7 +44,7 @@ const assume = (because: string, ...facts: readonly FactWithoutBasis[]): readonl
   withBasis(assumed(because), ...facts);
 
 /** A process or place without a host is on the operator's host. */
-const hosts = (facts: readonly Fact[]): readonly Fact[] =>
+const assumeHosts = (facts: readonly Fact[]): readonly Fact[] =>
   facts.map((fact) =>
     (fact.fact === 'proc' || fact.fact === 'place') && fact.host === undefined
       ? { ...fact, host: OPERATORS_HOST }
@@ -36,7 +52,7 @@ const hosts = (facts: readonly Fact[]): readonly Fact[] =>
   );
 
 /** A host without a known root user is administered by the operator. */
-function roots(facts: readonly Fact[]): readonly Fact[] {
+function assumeRoots(facts: readonly Fact[]): readonly Fact[] {
   const rooted = new Set(factsOfKind(facts, 'root').map(({ host }) => host));
   const used = [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')].map(({ host }) => host);
   const bare = [...new Set(used)].filter((host) => host !== undefined && !rooted.has(host));
@@ -59,7 +75,7 @@ function roots(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** A process without a known user shares its user with every party that has a login. */
-function users(facts: readonly Fact[]): readonly Fact[] {
+function assumeUsers(facts: readonly Fact[]): readonly Fact[] {
   const shared = (process: string) => `shared user of ${process}`;
   const open = factsOfKind(facts, 'proc').filter(({ user }) => user === undefined);
   const holders = new Set([
@@ -83,7 +99,7 @@ function users(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** Material is extractable by default, so whoever can use a key in a process can also export it. */
-function wrapping(facts: readonly Fact[]): readonly Fact[] {
+function assumeExtractable(facts: readonly Fact[]): readonly Fact[] {
   const answers = factsOfKind(facts, 'extractable');
   const materials = factsOfKind(facts, 'material');
   return [
@@ -109,7 +125,7 @@ function wrapping(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** Material without a known origin came from outside. */
-function origins(facts: readonly Fact[]): readonly Fact[] {
+function assumeOrigins(facts: readonly Fact[]): readonly Fact[] {
   const known = new Set(factsOfKind(facts, 'came').map(({ material }) => material));
   const materials = [...factsOfKind(facts, 'material'), ...factsOfKind(facts, 'object')].map(
     ({ material }) => material,
@@ -125,7 +141,7 @@ function origins(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** The holder of the only outside copy keeps it. */
-const solePossession = (facts: readonly Fact[]): readonly Fact[] => [
+const addSoleKeepers = (facts: readonly Fact[]): readonly Fact[] => [
   ...facts,
   ...factsOfKind(facts, 'sole').map(
     ({ party, material, basis }): Fact => ({ fact: 'keeper', party, secret: material, basis }),
@@ -133,7 +149,7 @@ const solePossession = (facts: readonly Fact[]): readonly Fact[] => [
 ];
 
 /** Unless a passphrase is declared strong, whoever can read data encrypted under it can guess it offline. */
-function passphrases(facts: readonly Fact[]): readonly Fact[] {
+function assumeWeakPassphrases(facts: readonly Fact[]): readonly Fact[] {
   const strong = new Set(factsOfKind(facts, 'strong').map(({ secret }) => secret));
   const weak = factsOfKind(facts, 'passphrase').filter(({ secret }) => !strong.has(secret));
   return [
@@ -148,7 +164,7 @@ function passphrases(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** Without a `tls` fact, whoever is on the network path sees all data that passes through a front. */
-function openNetwork(facts: readonly Fact[]): readonly Fact[] {
+function assumeOpenNetwork(facts: readonly Fact[]): readonly Fact[] {
   const protectedOnes = new Set(factsOfKind(facts, 'tls').map(({ process }) => process));
   const open = factsOfKind(facts, 'proc').filter(
     ({ process, role }) => role === 'front' && !protectedOnes.has(process),
@@ -178,7 +194,7 @@ function openNetwork(facts: readonly Fact[]): readonly Fact[] {
 }
 
 /** A party without a known owner belongs to the operator. */
-function parties(facts: readonly Fact[]): readonly Fact[] {
+function assumeOwners(facts: readonly Fact[]): readonly Fact[] {
   const known = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
   return [
     ...facts,

@@ -18,14 +18,16 @@ const loggedRules = new Set<number>([
 export type DetectionOf = (coalition: Coalition, question: Question) => NoticedBy;
 
 /**
- * Returns a function that reports who would notice. It re-solves the clauses without all logged actions, and without
- * only those whose log the operator cannot alter, and checks whether the coalition still succeeds.
+ * Returns a function that reports who would notice an access. It solves the clauses twice more. The first run
+ * omits all logged actions: a coalition that still succeeds is noticed by nobody. The second omits only the
+ * actions in logs that the operator cannot alter: a coalition that succeeds then appears only in the
+ * operator's log.
  */
 export function createDetection(judged: Judged, clauses: readonly Clause[]): DetectionOf {
   const unlogged = clauses.filter(({ rule }) => !loggedRules.has(rule));
-  const free = independentProcesses(judged);
+  const independent = independentProcesses(judged);
   const inOperatorsLog = clauses.filter(
-    (clause) => !loggedRules.has(clause.rule) || !isLoggedIndependently(clause, free),
+    (clause) => !loggedRules.has(clause.rule) || !isLoggedIndependently(clause, independent),
   );
   const [byNobody, byOperator] = [judged.solve(unlogged), judged.solve(inOperatorsLog)];
   return (coalition, question) => {
@@ -35,7 +37,10 @@ export function createDetection(judged: Judged, clauses: readonly Clause[]): Det
   };
 }
 
-/** Returns the processes on hosts where only your own parties are root or provider, so that nobody else can alter their logs. */
+/**
+ * Returns the processes whose logs only the tenant can alter, because no other party is root or provider of
+ * their host.
+ */
 function independentProcesses({ world, parties }: Judged): ReadonlySet<string> {
   const others = [...world.each('root'), ...world.each('provider')]
     .filter(({ party }) => parties.owner(party) !== TENANT && !parties.isSupposed(party))
@@ -45,5 +50,5 @@ function independentProcesses({ world, parties }: Judged): ReadonlySet<string> {
   );
 }
 
-const isLoggedIndependently = ({ facts }: Clause, free: ReadonlySet<string>): boolean =>
-  facts.some((fact) => fact.fact === 'accepts' && free.has(fact.process));
+const isLoggedIndependently = ({ facts }: Clause, independent: ReadonlySet<string>): boolean =>
+  facts.some((fact) => fact.fact === 'accepts' && independent.has(fact.process));

@@ -1,4 +1,4 @@
-/** Why an answer is "Not known", and the one fact or step that would settle it. */
+/** Explains why an answer is "Not known", and names the fact or step that would settle it. */
 
 import type { FactOf } from './facts.ts';
 import { exposuresToFormerParties } from './former-parties.ts';
@@ -31,10 +31,10 @@ export function doubtOf(
       settle:
         'Use a new key, or have the operator name who has the only copy, with lockholm custody declare --only-copy.',
     };
-  const kept = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
+  const pastExposures = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
     parties.includes(party),
   );
-  const worst = kept.find(({ material }) => material !== OBJECT_KEY) ?? kept[0];
+  const worst = pastExposures.find(({ material }) => material !== OBJECT_KEY) ?? pastExposures[0];
   return worst && { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_KEYS) };
 }
 

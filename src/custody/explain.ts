@@ -55,8 +55,8 @@ function membersOf({ classes }: Judged, others: Coalition, actor: Actor): readon
 }
 
 /**
- * Proves what is true for these people, each by the first clause that led to it, so that no step depends on
- * itself.
+ * Derives every atom that holds for these people, and returns a function that looks up its proof. Each atom
+ * keeps the first clause that derived it, so no proof is circular.
  */
 export function prove(
   clauses: readonly Clause[],
@@ -68,14 +68,14 @@ export function prove(
       { conclusion: member(party), rule: 0, facts: [], because: [], members: [party] },
     ]),
   );
-  for (let grown = true; grown; ) {
-    grown = false;
+  for (let hasGrown = true; hasGrown; ) {
+    hasGrown = false;
     for (const clause of clauses) {
       if (steps.has(clause.head)) continue;
       const step = applyClause(clause, steps, people);
       if (step === undefined) continue;
       steps.set(clause.head, step);
-      grown = true;
+      hasGrown = true;
     }
   }
   return (atom) => steps.get(atom);

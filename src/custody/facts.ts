@@ -1,6 +1,14 @@
 /**
- * The vocabulary of the custody report: facts, each with its basis. They are the only input of the rules, so a file of
- * facts gives the same verdicts without a server. docs/reference/custody.md explains each fact.
+ * The vocabulary of the custody report. A fact is one small statement about a system, such as "this party is
+ * root on that host". Each fact has a basis, which is the reason to believe it: it is enforced, recorded,
+ * declared, stated by a vendor, or assumed.
+ *
+ * If the rules read the server directly, a tenant could not check an answer. So facts are their only input,
+ * and a file of facts gives the same verdicts without a server. The table `vocabulary` lists the fields of
+ * each kind of fact. The TypeScript types below and the JSON schema in facts-file.ts are derived from it.
+ *
+ * The short names, such as `mem`, `came` and `ever`, appear in facts files and signed reports, so they cannot
+ * change. docs/reference/custody.md explains each fact in full.
  */
 
 type Field =
@@ -15,16 +23,23 @@ type Field =
 
 /** The fields of each fact, in the order of its arguments. */
 export const vocabulary = {
+  /** A person, company or role. `owner` is the party or group that it works for. */
   party: { party: 'text', kind: 'text', owner: 'text' },
+  /** An authority under this law can give orders to the party. */
   law: { party: 'text', law: 'text' },
   /** The owners of this account run the server themselves. */
   selfhosted: { account: 'text' },
+  /** The party administers the host. */
   root: { party: 'text', host: 'text' },
+  /** The party provides the host, as a hosting company does. */
   provider: { party: 'text', host: 'text' },
+  /** Sealed memory: the provider of the host cannot read its memory, but can still read its disks. */
   sealedmem: { host: 'text' },
+  /** The party can act as this user of the operating system. */
   account: { party: 'text', user: 'text' },
   /** The party reaches only the operator's socket, and cannot act as the server's user: docs/operate/staff.md. */
   confined: { party: 'text' },
+  /** The party can connect to the process over the network. */
   net: { party: 'text', process: 'text' },
   /** Every party can connect to the process. */
   reachable: { process: 'text' },
@@ -32,31 +47,60 @@ export const vocabulary = {
   unproven: { party: 'text', because: 'text', settle: 'text' },
   /** The party has received content of the subject under a legal order. */
   disclosed: { party: 'text', order: 'text' },
+  /** The party has the whole secret. */
   keeper: { party: 'text', secret: 'text' },
+  /** The party has one share of the secret. */
   share: { party: 'text', secret: 'text' },
+  /** Any `k` shares yield the secret. */
   quorum: { secret: 'text', k: 'count' },
+  /**
+   * Staff can use the key with the approval of `k` members of the group. Without `key`, it covers all keys.
+   */
   approve: { act: ['use'], group: 'texts', k: 'count', key: 'text?' },
+  /** Sole holder: the party has the only copy of the material outside the server. */
   sole: { party: 'text', material: 'text' },
+  /** A process, with the host and the user that run it. */
   proc: { process: 'text', role: 'text', host: 'text?', user: 'text?', state: ['run', 'locked', 'stop'] },
   /** A party that has the secret and can reach the process can unlock it. */
   unlocks: { secret: 'text', process: 'text' },
+  /** In memory: the process has the secret in its memory, unencrypted. */
   mem: { process: 'text', secret: 'text' },
+  /** The process can use the key without any further secret. */
   live: { process: 'text', key: 'text' },
+  /** Plaintext that the key protects passes through the process. */
   passes: { process: 'text', key: 'text' },
+  /**
+   * The process uses the key for a caller with the credential. With `wrap`, it exports the material `key`.
+   */
   accepts: { process: 'text', credential: 'text', key: 'text', for: ['use', 'wrap'] },
+  /**
+   * The party chooses the program that the process runs next. The mode `tenant` needs the tenant's consent.
+   */
   chooses: { party: 'text', process: 'text', mode: ['auto', 'tenant'] },
+  /** A place where data is stored, such as a folder or a backup. It ceases to exist at `until`. */
   place: { place: 'text', kind: 'text', host: 'text?', until: 'time?' },
+  /** The party can read the place. */
   reader: { party: 'text', place: 'text' },
   /** The secret is a credential with which anybody can read the place. */
   opens: { secret: 'text', place: 'text' },
   /** No copy of a row is left in the place this many days after its deletion. */
   retention: { place: 'text', days: 'count' },
+  /**
+   * The place has a copy of the secret, encrypted under the secret `under`, or unencrypted if that is
+   * `CLEAR`.
+   */
   stored: { secret: 'text', place: 'text', under: 'text' },
+  /** The material is one of the key's materials. */
   material: { key: 'text', material: 'text' },
+  /** The object is encrypted under the material. */
   object: { object: 'text', material: 'text' },
+  /** Origin: the material was generated inside, was imported with an HSM's receipt, or has been outside. */
   came: { material: 'text', from: ['inside', 'receipt', 'outside'] },
+  /** The copy of the secret in the place was erased. `entry` is the journal entry that records that. */
   destroyed: { secret: 'text', place: 'text', entry: 'text' },
+  /** Exposed: the party could have copied the material during this period. */
   ever: { material: 'text', party: 'text', from: 'time?', to: 'time?' },
+  /** The principal has received `n` plaintext data keys of the key. */
   handed: { key: 'text', principal: 'text', n: 'count' },
   /** Whether a process lets its callers wrap the material out. */
   extractable: { process: 'text', material: 'text', answer: ['yes', 'no'] },
@@ -173,7 +217,7 @@ export function basisText(basis: Basis): string {
   }
 }
 
-/** A party that both lists describe keeps its description in the first. */
+/** Appends `more` to `facts`. If both lists describe a party, only the description in `facts` is kept. */
 export function withNewParties(facts: readonly Fact[], more: readonly Fact[]): readonly Fact[] {
   const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
   const isNew = (fact: Fact) =>

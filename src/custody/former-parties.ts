@@ -12,20 +12,23 @@ import { has, reach } from './rules/clause.ts';
 
 type Each = <Name extends FactName>(name: Name) => readonly FactOf<Name>[];
 
-/** Facts that tie a party to the server now. A share does not, because former holders keep theirs. */
+/** These facts show that a party has access now. A share does not, because former holders keep theirs. */
 const ties = ['account', 'reader', 'keeper', 'chooses'] as const;
-/** These tie a party to a machine, which counts only while it has a process: its HSMs may have been deleted. */
+/** These facts show present access only while the machine has a process. Its HSMs may have been deleted. */
 const machineTies = ['root', 'provider'] as const;
 
-/** Returns the past exposures to parties that have no current access, and all those of object keys and unencrypted content. */
+/**
+ * Returns the past exposures to parties that have no access now. Exposures of object keys and of unencrypted
+ * content are returned for every party.
+ */
 export function exposuresToFormerParties(each: Each): readonly FactOf<'ever'>[] {
   const inUse = new Set(each('proc').map(({ host }) => host));
-  const tied = [
+  const accessFacts = [
     ...ties.flatMap((name) => each(name)),
     ...machineTies.flatMap((name) => each(name).filter(({ host }) => inUse.has(host))),
   ];
-  const present = new Set(tied.map(({ party }) => party));
-  // The seal's exposures list the parties that lost access to the server, even if they have another tie.
+  const present = new Set(accessFacts.map(({ party }) => party));
+  // A party with an exposure of the seal has lost its access to the server, even if another fact names it.
   for (const { material, party } of each('ever')) if (material === SEAL) present.delete(party);
   return each('ever').filter(
     ({ material, party }) => material === OBJECT_KEY || material === UNENCRYPTED || !present.has(party),

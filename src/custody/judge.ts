@@ -1,4 +1,19 @@
-/** Evaluates a subject: finds the coalitions that succeed at each question, now and after the next start. */
+/**
+ * Evaluates the custody rules for one subject, which is a key or an object. The result is, for each of three
+ * questions, the smallest groups of parties ("coalitions") that succeed.
+ *
+ * Access is often indirect: root reads the seal, the seal opens the domain key, and that opens the key
+ * material. A list of such paths that is written by hand would miss some, and each missed path is a false
+ * "No". So the paths are derived, in four steps:
+ *
+ * 1. defaults.ts fills each gap in the facts with the worst case.
+ * 2. Parties with identical facts are grouped, so that a quorum is counted and not enumerated.
+ * 3. The rules turn the facts into clauses, such as "whoever is inside the engine has its material".
+ * 4. evaluate/fixpoint.ts solves the clauses.
+ *
+ * The last two steps run a second time if a party can replace a program or unlock a process, because that may
+ * give it more after the next start. table.ts turns the result into a verdict for each actor.
+ */
 import { partiesIn, withDefaults } from './defaults.ts';
 import { Classes } from './evaluate/coalition.ts';
 import { leastFixpoint, type Ways } from './evaluate/fixpoint.ts';
@@ -11,7 +26,13 @@ import { clausesFromNextStart, clausesNow } from './rules/rules.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 import { openingClauses } from './rules/verdict.ts';
 
-/** M: can the actor obtain the key material? U: can it use the key? P: can it see plaintext in transit? */
+/**
+ * The three questions. Their letters are part of the JSON report and of the API.
+ *
+ * - M, for material: can the actor obtain the key material?
+ * - U, for use: can it use the key, even without having the material?
+ * - P, for plaintext: can it see the plaintext in transit?
+ */
 export const questions = ['M', 'U', 'P'] as const;
 export type Question = (typeof questions)[number];
 
@@ -38,9 +59,9 @@ export const goal = (question: Question): Atom => `goal(${question})` as Atom;
 /** Adds the worst-case defaults to the facts, and evaluates the rules for a subject. Throws TooManyWays. */
 export function judge(given: Facts, subject: Subject): Judged {
   const { at, facts } = withDefaults(given);
-  const whole = new World({ at, facts });
-  const materials = materialsOf(whole, subject);
-  const keys = keysOf(whole, subject, materials);
+  const unfiltered = new World({ at, facts });
+  const materials = materialsOf(unfiltered, subject);
+  const keys = keysOf(unfiltered, subject, materials);
   // Only an object's own material can decrypt it, so ignore the other materials of its key.
   const relevant = facts.filter((fact) => fact.fact !== 'material' || materials.includes(fact.material));
   const world = new World({ at, facts: relevant });
@@ -49,14 +70,15 @@ export function judge(given: Facts, subject: Subject): Judged {
   const lockedPlaces = [
     ...new Set(stillStored(world).flatMap(({ place, under }) => (under === CLEAR ? [] : [place]))),
   ].sort();
-  const asked = goals(materials, keys);
-  const solve = (clauses: readonly Clause[]) => leastFixpoint([...clauses, ...asked], classes, everybody);
-  const settled = (clauses: readonly Clause[]) => {
-    const all = [...clauses, ...asked];
+  const goalClauses = goals(materials, keys);
+  const solve = (clauses: readonly Clause[]) =>
+    leastFixpoint([...clauses, ...goalClauses], classes, everybody);
+  const solveWithOpenings = (clauses: readonly Clause[]) => {
+    const all = [...clauses, ...goalClauses];
     const opened = lockedPlaces.flatMap((place) => openingClauses(all, place));
     return { clauses: [...all, ...opened], ways: leastFixpoint([...all, ...opened], classes, everybody) };
   };
-  const now = settled(clausesNow(world));
+  const now = solveWithOpenings(clausesNow(world));
   return {
     subject,
     world,
@@ -66,12 +88,12 @@ export function judge(given: Facts, subject: Subject): Judged {
     materials,
     lockedPlaces,
     now,
-    nextStart: changesLater(world) ? settled(clausesFromNextStart(world)) : now,
+    nextStart: canChangeAtNextStart(world) ? solveWithOpenings(clausesFromNextStart(world)) : now,
     solve,
   };
 }
 
-const changesLater = (world: World): boolean =>
+const canChangeAtNextStart = (world: World): boolean =>
   world.each('chooses').length > 0 || world.each('unlocks').length > 0;
 
 /** Returns the ids of the key materials that protect a subject. */

@@ -73,10 +73,10 @@ export interface LeveledVerdict {
   readonly fromNextStart?: LeveledVerdict;
 }
 
-/** M: can the party take the key material? U: can it use the key? P: can it see plaintext pass? */
+/** The verdicts on the material (M), on the use of the key (U), and on plaintext in transit (P). */
 export type Verdicts = Readonly<Record<'M' | 'U' | 'P', LeveledVerdict>>;
 
-/** Returns the level of one question, now or from the next start. Needing a restart never softens it. */
+/** Returns the level of one question: the worse of its verdicts now and after the next start. */
 export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict): Level {
   const both = [verdict, verdict.fromNextStart ?? verdict];
   if (both.some(({ answer }) => answer === 'alone')) return question === 'M' ? 'for-ever' : 'for-now';
@@ -84,7 +84,7 @@ export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict
   return both.some(({ ways }) => ways.some(({ brings }) => brings !== 'nothing')) ? 'only-through' : 'no';
 }
 
-/** Returns the level of a party's six verdicts. */
+/** Returns the worst level of a party's six verdicts: three questions, each now and after the next start. */
 export const levelOf = ({ M, U, P }: Verdicts): Level =>
   worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
 
@@ -116,8 +116,8 @@ export const WHY_HSMS_DO_NOT_HELP =
   'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so the administrator of their machine can take the keys, and that of the server can use any connected key store.';
 
 /**
- * Returns the column of a comparison whose next step is shown first: one that can read data under the default key, and
- * a government if there is one. Its step is the way that the conclusion names.
+ * Returns the column of a comparison whose next step is shown first. It is a party that may read data under
+ * the default key, preferably a government, because that step is the way that the conclusion recommends.
  */
 export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
   const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));

@@ -55,7 +55,7 @@ export const ANY_ACCOUNT = '*';
 export const HIDDEN_ACCOUNT = 'another account';
 /** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
 export const XKS_PROVIDER = 'xks-provider';
-/** Why nothing is proven of a provider that has used a key through a proxy. */
+/** The reason for the answer "Not known" about a provider that has used a key through a proxy. */
 export const KEPT_BY_PROVIDER = 'may have kept data keys that it received through an XKS proxy';
 /** Returns the placeholder party of an outsider. */
 export const outsiderParty = (party: string) =>
@@ -74,7 +74,10 @@ export const hsmStoreName = (process: string): string => `${process} store`;
 export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
-/** A machine's recovery key together with a way to open the backups of a cluster. Its images need both. */
+/**
+ * One secret that stands for two: a machine's recovery key, and whatever opens the cluster's backups. An
+ * image of the cluster needs both.
+ */
 export const recoveryKeyName = (cluster: string, host: string): string =>
   `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
@@ -92,7 +95,10 @@ export const kmsUserName = (store: string): string => `kmsuser:${store}`;
 export const bucketName = (bucket: string): string => `s3://${bucket}`;
 export const objectName = (bucket: string, key: string): string => `s3://${bucket}/${key}`;
 
-/** Whether staff obtain a secret from the server, so that a share of it is a signature on a request. */
+/**
+ * Whether staff obtain the secret by asking the server. A share of such a secret stands for a signature on
+ * the request.
+ */
 export const isApprovable = (secret: string): boolean =>
   secret === COMMAND || secret.startsWith(credentialName(''));
 

@@ -6,8 +6,14 @@ import type { World } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
 /**
- * O the operator's root or service account, K the seal's keeper, H the host's provider, X another named party,
- * T the tenant; `?` somebody unknown.
+ * The letters that stand for parties in a verdict. They are part of the JSON report.
+ *
+ * - O: the operator's root or service account
+ * - K: a keeper of the seal
+ * - H: the provider of the host
+ * - X: another named party
+ * - T: the tenant
+ * - ?: an unknown party
  */
 export type Letter = 'O' | 'K' | 'H' | 'X' | 'T' | '?';
 

@@ -48,8 +48,8 @@ export function setUpWords(setUp: SetUp): string {
 }
 
 /**
- * Returns what an answer about the provider or a government assumes although the reader may know better, and how to
- * correct it. Returns undefined if the set-up is declared.
+ * If the set-up is not declared, returns the assumption that an answer about the provider or a government
+ * makes, and how to correct it. Otherwise returns undefined.
  */
 export function setUpAssumption(setUp: SetUp): string | undefined {
   if (isUndeclared(setUp))

@@ -1,4 +1,7 @@
-/** The cells of a subject's custody table: for an actor and a question the verdict, now and from the next start. */
+/**
+ * Computes the cells of a subject's custody table. A cell has the verdict for one actor and one question, now
+ * and after the next start.
+ */
 
 import type { Actor } from './actors.ts';
 import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
@@ -20,7 +23,7 @@ export interface Cell {
   readonly fromNextStart?: Verdict;
 }
 
-/** Everybody who could ever have taken a copy, and when. */
+/** Returns the parties that could ever have copied the subject's material, with the periods. */
 export function exposuresOfSubject(facts: Facts, subject: Subject): readonly FactOf<'ever'>[] {
   const world = new World(facts);
   return exposuresOfMaterials(world, materialsOf(world, subject));
@@ -47,8 +50,8 @@ function verdictsFrom(
   judged: Judged,
   { clauses, ways: all }: Solution,
 ): (actor: Actor, question: Question) => Verdict {
-  const seen = createDetection(judged, clauses);
-  const gone = judged.materials.every((material) =>
+  const detect = createDetection(judged, clauses);
+  const isDestroyed = judged.materials.every((material) =>
     isDestroyedEverywhere(judged.world, material, all.has(has(material))),
   );
   return (actor, question) => {
@@ -57,12 +60,12 @@ function verdictsFrom(
     const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
     if (question === 'U' && needsHelp && doubtAbout(judged.world, actor.parties))
       return { answer: 'not known' };
-    if (needed.length === 0 || (question === 'M' && gone))
+    if (needed.length === 0 || (question === 'M' && isDestroyed))
       return {
         answer: keptSecrets(judged, actor, question).includes(OBJECT_KEY) ? 'not known' : 'nobody on record',
       };
     const coalition = judged.classes.of(actor.parties);
-    const ways = needed.map(toWay(judged, actor, coalition, question, seen));
+    const ways = needed.map(toWay(judged, actor, coalition, question, detect));
     if (ways.every(isUnknown)) return { answer: 'not known' };
     if (!ways.some(({ needs }) => needs.length === 0) && keptSecrets(judged, actor, question).length > 0)
       return { answer: 'not known' };
@@ -90,7 +93,7 @@ export function partiesNeededBy(
 }
 
 const toWay =
-  (judged: Judged, actor: Actor, coalition: Coalition, question: Question, seen: DetectionOf) =>
+  (judged: Judged, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
   ({ others, brings, place }: NeededParties): Way => {
     const needs = others.flatMap((count, index) =>
       count === 0 ? [] : [needOf(judged, actor, count, index)],
@@ -101,7 +104,7 @@ const toWay =
       ...(approvals && { approvals }),
       brings,
       ...(place !== undefined && { place }),
-      seenBy: seen(sumOf(coalition, others), question),
+      seenBy: detect(sumOf(coalition, others), question),
     };
   };
 
@@ -113,7 +116,7 @@ function needOf({ classes, parties }: Judged, actor: Actor, count: number, index
   return { letter: parties.letter(first), count, of };
 }
 
-/** The needs are approvals when they and the actor make up a quorum of those who may approve the use. */
+/** Returns the approvals that the actor lacks, if it and its helpers form a quorum that may approve a use. */
 function approvalsOf(
   { world }: Judged,
   actor: Actor,

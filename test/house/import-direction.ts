@@ -44,6 +44,21 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'supervisor/',
     'drill/',
   ],
+  'server/custody/': [
+    'records/',
+    'collect/',
+    'words/',
+    'model/',
+    'subjects/',
+    'rate/',
+    'suppose/',
+    'ask/',
+    'report/',
+    'html/',
+    'api.ts',
+    'tenant/',
+    'thread/',
+  ],
   // The last layer is the rest: requests/, and the files that assemble the service.
   'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };

@@ -111,7 +111,8 @@ test('an import against the layout is refused', () => {
     ['server/services/s3/content/x.ts', 'server/services/s3/model/x.ts'],
     ['server/services/s3/model/x.ts', 'server/services/s3/operation.ts'],
     ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
-    ['server/custody/x.ts', 'server/services/kms/keys.ts'],
+    ['server/custody/collect/x.ts', 'server/services/kms/keys.ts'],
+    ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
   ] as const;

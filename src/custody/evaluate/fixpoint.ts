@@ -1,6 +1,15 @@
 /**
- * The evaluator: computes the minimal coalitions for which each atom holds, as the least fixpoint of ground clauses. It
- * is independent of the origin and meaning of the clauses.
+ * Solves clauses: for each atom, such as `has(m)`, it finds the smallest groups of parties ("coalitions") for
+ * which the atom holds. It does not depend on what the atoms mean.
+ *
+ * Trying every group would take exponential time, and the clauses can form cycles. So the solver starts with
+ * one atom for each party, which holds for that party alone, and applies the clauses until nothing changes.
+ * The result is the least fixpoint. A clause gives its head every union of one coalition from each atom of
+ * its body. Coalitions that contain a smaller one are dropped. If the coalitions of an atom change, the
+ * clauses that use it are queued again.
+ *
+ * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup is open to
+ * {Ann, Bob} and to {Ann, Cem}.
  */
 import { type Atom, type Clause, member } from '../rules/clause.ts';
 import { type Classes, type Coalition, minimalCoalitions, union } from './coalition.ts';
@@ -31,44 +40,44 @@ export function leastFixpoint(
   const ways = new Map<Atom, readonly Coalition[]>(
     parties.map((party) => [member(party), [classes.of([party])]]),
   );
-  const users = dependentsOf(clauses);
+  const dependents = dependentsOf(clauses);
   const queue = new Set(clauses);
   for (const clause of queue) {
     queue.delete(clause);
     const before = ways.get(clause.head) ?? [];
     const after = minimalCoalitions([...before, ...conclude(clause, ways, classes)]);
     if (after.length > MAX_WAYS) throw new TooManyWays(clause.head);
-    if (same(before, after)) continue;
+    if (areEqual(before, after)) continue;
     ways.set(clause.head, after);
-    for (const user of users.get(clause.head) ?? []) queue.add(user);
+    for (const dependent of dependents.get(clause.head) ?? []) queue.add(dependent);
   }
   return ways;
 }
 
 function dependentsOf(clauses: readonly Clause[]): ReadonlyMap<Atom, readonly Clause[]> {
-  const users = new Map<Atom, Clause[]>();
+  const dependents = new Map<Atom, Clause[]>();
   for (const clause of clauses) {
-    for (const atom of clause.body) users.set(atom, [...(users.get(atom) ?? []), clause]);
+    for (const atom of clause.body) dependents.set(atom, [...(dependents.get(atom) ?? []), clause]);
   }
-  return users;
+  return dependents;
 }
 
 function conclude(clause: Clause, ways: Ways, classes: Classes): readonly Coalition[] {
   const { atLeast, body } = clause;
   const parts = body.map((atom) => ways.get(atom) ?? []);
   if (atLeast !== undefined) {
-    const enough = classes.atLeast(atLeast.k, atLeast.of, MAX_PAIRS);
-    if (enough === undefined) throw new TooManyWays(clause.head);
-    parts.push(enough);
+    const quorums = classes.atLeast(atLeast.k, atLeast.of, MAX_PAIRS);
+    if (quorums === undefined) throw new TooManyWays(clause.head);
+    parts.push(quorums);
   }
-  let together: readonly Coalition[] = [classes.of([])];
+  let unions: readonly Coalition[] = [classes.of([])];
   for (const part of parts) {
-    if (together.length * part.length > MAX_PAIRS) throw new TooManyWays(clause.head);
-    together = minimalCoalitions(together.flatMap((a) => part.map((b) => union(a, b))));
+    if (unions.length * part.length > MAX_PAIRS) throw new TooManyWays(clause.head);
+    unions = minimalCoalitions(unions.flatMap((a) => part.map((b) => union(a, b))));
   }
-  return together;
+  return unions;
 }
 
-const same = (a: readonly Coalition[], b: readonly Coalition[]): boolean =>
+const areEqual = (a: readonly Coalition[], b: readonly Coalition[]): boolean =>
   a.length === b.length &&
   a.every((coalition, index) => coalition.every((count, at) => count === b[index]?.[at]));

@@ -5,20 +5,28 @@
  */
 import type { Fact, FactName, FactOf, Facts } from '../facts.ts';
 
-/** Something that is true of a coalition, such as `has(m)`. */
+/** A statement that can hold for a coalition, such as `has(m)`. */
 export type Atom = string & { readonly atom: unique symbol };
 
 const atom = (relation: string) => (argument: string) => `${relation}(${argument})` as Atom;
 
 /** The party is in the coalition. */
 export const member = atom('in');
+/** The coalition controls the host. */
 export const at = atom('at');
+/** The coalition can read the memory of the process. */
 export const inside = atom('inside');
+/** The coalition can connect to the process. */
 export const reach = atom('reach');
+/** The coalition can read the place. */
 export const reads = atom('reads');
+/** The coalition has the secret. */
 export const has = atom('has');
+/** The coalition can use the key. */
 export const use = atom('use');
+/** The coalition sees plaintext that the key protects. */
 export const pass = atom('pass');
+/** The coalition controls the process from its next start. */
 export const next = atom('next');
 
 /** The numbers that the rules have in docs/reference/custody.md. */
@@ -85,8 +93,8 @@ export class World {
   }
 
   /**
-   * Returns the processes that accept calls: running ones and, given `proc(Pr,_,_,_,locked)` and `unlocks(X,Pr)`,
-   * locked ones on the condition that the coalition has X.
+   * Returns the processes that accept calls. A running process always does. A locked one does if the
+   * coalition has a secret that unlocks it.
    */
   answering(): readonly Answering[] {
     const locked = this.each('proc').filter(({ state }) => state === 'locked');

@@ -1,4 +1,4 @@
-/** Rule 23: whom an actor needs. */
+/** Rule 23: finds the other parties that an actor needs. */
 import { type Coalition, coversAny, difference, minimalCoalitions } from '../evaluate/coalition.ts';
 import type { Ways } from '../evaluate/fixpoint.ts';
 import { type Atom, type Clause, reads, ruleNumbers } from './clause.ts';
@@ -8,17 +8,17 @@ export const opening = (place: string, atom: Atom): Atom => `${atom} by opening 
 
 /** Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in `place`. */
 export function openingClauses(clauses: readonly Clause[], place: string): readonly Clause[] {
-  const begin = clauses
+  const decryptions = clauses
     .filter(({ rule, body }) => rule === ruleNumbers.lockedCopyRevealsSecret && body.includes(reads(place)))
     .map((clause) => ({ ...clause, head: opening(place, clause.head) }));
-  const go = clauses.flatMap((clause) =>
+  const consequences = clauses.flatMap((clause) =>
     clause.body.map((through) => ({
       ...clause,
       head: opening(place, clause.head),
       body: clause.body.map((atom) => (atom === through ? opening(place, atom) : atom)),
     })),
   );
-  return [...begin, ...go];
+  return [...decryptions, ...consequences];
 }
 
 /** The input of rule 23. */
@@ -27,7 +27,7 @@ export interface Asked {
   readonly actor: Coalition;
   /** The places that contain an encrypted secret. */
   readonly lockedPlaces: readonly string[];
-  /** Whether these helpers are acceptable, which thieves are not. It is ignored if no other way exists. */
+  /** Whether a verdict should name these helpers. Thieves are named only if no other way exists. */
   readonly others: (others: Coalition) => boolean;
 }
 
@@ -67,13 +67,15 @@ function contributing(ways: Ways, asked: Asked, allowed: Asked['others']): reado
 
 /** Returns the coalitions that succeed without the actor. It may hold an encrypted copy, but they do not need it. */
 function withoutPart(ways: Ways, asked: Asked, allowed: Asked['others']): readonly NeededParties[] {
-  const held = asked.lockedPlaces.find(
+  const readablePlace = asked.lockedPlaces.find(
     (place) => coversAny(asked.actor, ways.get(reads(place)) ?? []) && ways.has(opening(place, asked.goal)),
   );
   return (ways.get(asked.goal) ?? [])
     .filter(allowed)
     .map((others) =>
-      held === undefined ? { others, brings: 'nothing' } : { others, brings: 'locked copy', place: held },
+      readablePlace === undefined
+        ? { others, brings: 'nothing' }
+        : { others, brings: 'locked copy', place: readablePlace },
     );
 }
 

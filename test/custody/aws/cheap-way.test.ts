@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { AwsKey } from '../../../src/custody/aws/collect/keys.ts';
 import { cheapWayFinder } from '../../../src/custody/aws/judge/cheap-way.ts';
 
-test('an event without a cluster does not take the place of a call in the same second', () => {
+test('an event that names no cluster does not hide a call from the same second', () => {
   const arn = 'arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab';
   const newestFirst = [
     ['DeleteHsm', 3, ''],

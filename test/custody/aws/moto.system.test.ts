@@ -118,11 +118,11 @@ test('no planted secret is in any output', () => {
     assert.doesNotMatch(text, /planted-secret/);
 });
 
-test('refusing any one call improves no answer', async () => {
+test('no answer improves if any single call is refused', async () => {
   assert.ok((await refuseEachCall(read('saved'))) > 80);
 });
 
-test('roles make one report, whose accounts are not outsiders to each other', async () => {
+test('several roles give one report, in which their accounts do not count as outsiders', async () => {
   const roles = ['123456789012', OTHER].flatMap((account) => [
     '--role',
     `arn:aws:iam::${account}:role/audit`,

@@ -42,7 +42,7 @@ const oneKey = (metadata: object): Answers => ({
   'logs:DescribeLogGroups': { logGroups: [] },
 });
 
-test('the rules give the documented levels: technically, and if the statements hold for S3 and for KMS alone', () => {
+test('each protection gets its documented levels, with and without trust in the statements of AWS', () => {
   const expected = [
     ['none', 'for-ever', 'for-ever', 'for-ever'],
     ['aws-owned', 'for-ever', 'for-now', 'for-now'],
@@ -75,7 +75,7 @@ test('a disconnected key store is no better than a connected one', async () => {
   );
 });
 
-test('refusing any one call improves no answer, and is listed', async () => {
+test('a refused call is listed as a gap, and never improves an answer', async () => {
   for (const recording of [
     demoRecording(),
     recordingWith(oneKey({ Origin: 'AWS_CLOUDHSM' })),
@@ -86,7 +86,7 @@ test('refusing any one call improves no answer, and is listed', async () => {
   }
 });
 
-test('a list that cannot be read makes "Yes, for now" not known', async () => {
+test('if a list cannot be read, "Yes, for now" becomes "Not known"', async () => {
   for (const answer of [() => refuse('ThrottlingException'), {}, { Volumes: 'many' }, { Volumes: [{}] }]) {
     const report = await reportWith({ ...oneKey({ Origin: 'AWS_CLOUDHSM' }), 'ec2:DescribeVolumes': answer });
     assert.equal(report.level, 'not-known');
@@ -118,7 +118,7 @@ test('a new value or a missing field is not known, and is listed', async () => {
   }
 });
 
-test('settings that a flag would misjudge are read correctly', async () => {
+test('encryption settings are read correctly where their flag is misleading', async () => {
   const report = await reportWith({
     'rds:DescribeDBClusters': {
       DBClusters: [
@@ -153,7 +153,7 @@ test('the cheap way comes first, and names the key, the cluster, the data and th
   );
 });
 
-test('each sign of the cheap way suffices, and without one the key is only imported', async () => {
+test('one sign is enough to report the cheap way, and a key without any is reported as imported', async () => {
   const noEvents = { 'cloudtrail:LookupEvents': { Events: [] } };
   const running = {
     'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: 'cluster-demo2example', Hsms: [{}] }] },
@@ -168,7 +168,7 @@ test('each sign of the cheap way suffices, and without one the key is only impor
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
 });
 
-test('a copy of the backup of a running cluster, a deleted backup and a much earlier one are no signs', async () => {
+test('a backup is not a sign of the cheap way if its cluster runs, it is deleted, or it is much older', async () => {
   const backup = { BackupId: 'b', CreateTimestamp: '2026-11-03T11:05:00Z' };
   for (const each of [
     { ...backup, SourceCluster: 'running', SourceRegion: 'eu-west-1' },
@@ -211,7 +211,7 @@ test('a bucket that everybody can list or write is public, which also fails the 
   }
 });
 
-test('an answer about access that lacks its field is not "none found", live or saved', async () => {
+test('a response without its field about access never gives "none found", live or from a file', async () => {
   const recording = recordingWith({
     ...oneKey({ Origin: 'AWS_KMS' }),
     's3:GetBucketAcl': { Owner: { ID: 'me' } },

@@ -83,7 +83,7 @@ async function follow(who: string, what: string, expected: RegExp, only?: RegExp
   return `${before.Level}, then ${Level}`;
 }
 
-test('a public bucket loses one statement, even if its name is hostile', async () => {
+test('the advice removes one statement from a public bucket, even if its name is hostile', async () => {
   const Bucket = 'public';
   await s3.createBucket({ Bucket });
   await s3.putObject({ Bucket, Key: 'a', Body: 'text' });
@@ -105,7 +105,7 @@ test('a public bucket loses one statement, even if its name is hostile', async (
   assert.equal(await attack(), 403);
 });
 
-test('a partner loses its statement, its grant and its trust', async () => {
+test('the advice removes a partner’s statement, grant and trust', async () => {
   const created = await run(
     'lockholm account create --name partner --profile default --profile-file partner --json',
   );
@@ -132,7 +132,7 @@ test('a partner loses its statement, its grant and its trust', async () => {
   await assert.rejects(attack, { name: 'AccessDeniedException' });
 });
 
-test('a partner that has lost its trust loses its session', async () => {
+test('the advice ends the session of a partner whose trust was removed', async () => {
   const KeyId = await newKey();
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
   const call = async (profile: string, action: string, input = {}) =>
@@ -163,7 +163,7 @@ test('a partner that has lost its trust loses its session', async () => {
   await assert.rejects(attack, ({ name }: Error) => name !== 'DryRunOperationException');
 });
 
-test('a partner that has received a data key has nothing of a new key', async () => {
+test('a partner that has received a data key cannot read under a new key', async () => {
   const KeyId = await newKey();
   const GranteePrincipal = element(
     succeeded(await anyCaller({ ...server, credentialsFile: at('partner') })('sts:GetCallerIdentity')),

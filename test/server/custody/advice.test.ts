@@ -39,7 +39,7 @@ test('a question about the US is not answered as one about "us"', async () => {
     await assert.rejects(reporterOf(kms).ask(who, KeyId), /Did you mean "US government"\?/);
 });
 
-test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
+test('if imported material was deleted, the advice is not to move to a key that the operator has', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   const backups = [backupAt(kms.clock.time)];

@@ -94,7 +94,7 @@ async function attack(
   return readers;
 }
 
-test('no attack succeeds after a "No", and most attacks that fail had one', async (t) => {
+test('no attack succeeds after a "No", and most attacks that fail were predicted by a "No"', async (t) => {
   const counts = { succeeded: 0, failed: 0, no: 0 };
   for (let round = 0; round < rounds(50); round++) {
     const arranged = await arrange(round);

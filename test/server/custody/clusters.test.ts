@@ -218,7 +218,7 @@ async function hasUnknownExports(change: object, isComplete: boolean) {
   return found?.[0]?.mayHaveUnknownExports;
 }
 
-test('after a limit has ended a reading, exports are unknown unless they can be read in full', async () => {
+test('if a limit interrupted the reading of exports, they are unknown until they can be read in full', async () => {
   assert.equal(await hasUnknownExports({}, false), false);
   assert.equal(await hasUnknownExports({ wasCutShort: true }, false), true);
   assert.equal(await hasUnknownExports({ wasCutShort: true }, true), false);

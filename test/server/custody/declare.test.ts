@@ -128,7 +128,7 @@ test('without a terminal it names an alternative and changes nothing', async () 
   );
 });
 
-test('a machine of your own stays so under new administrators, and a former company is no longer declared', async () => {
+test('your own machine stays yours under new administrators, and its former hosting company is removed', async () => {
   const config = join(folder.path, 'own.yaml');
   await declare({ ...none, config, provider: 'Acme', providerLaw: 'US' }, {});
   await declare({ ...none, config, provider: 'nobody' }, {});

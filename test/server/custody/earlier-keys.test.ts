@@ -30,7 +30,7 @@ async function countedAfterErasure(name: string): Promise<string> {
   );
 }
 
-test('a copy, whole or in parts, counts as under the key of its source until that is deleted and erased', async () => {
+test('a copy, even a multipart one, counts under the key of its source until the source is deleted and erased', async () => {
   const [Bucket, CopySource, under] = ['copies', 'copies/source', await underNewKey()];
   await s3.createBucket({ Bucket });
   await s3.putObject({ Bucket, Key: 'source', Body: 'text' });

@@ -130,7 +130,7 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
   }
 });
 
-test('a thief gets what is left in the recovery folder, or may be', async (t) => {
+test('a thief gets the secrets that are, or may still be, in the recovery folder', async (t) => {
   const kms = await startKms();
   t.after(() => kms.stop());
   const Principal = { AWS: [ACCOUNT, FIRST_ACCOUNT] };
@@ -200,7 +200,7 @@ test('a government that can read a copy without you leaves the original in doubt
   assert.equal(await level('US government', { ...given, sources: { deliveries } }, original), 'not-known');
 });
 
-test('the sentence of the set-up hides no administrator’s law, and no undeclared node', async () => {
+test('the description of the set-up covers the law of every administrator, and every undeclared node', async () => {
   const declared = [
     ownMachine,
     declare('law', { party: 'operator', law: 'DE' }),
@@ -233,7 +233,7 @@ test('the credentials of a backup’s bucket give the backup to whoever reads th
   assert.equal(await level('thief', { declared: given.declared, machine: withInit }, Arn), 'for-ever');
 });
 
-test('the founder of a cluster is one party, by its account’s name and id', async () => {
+test('the account that founded a cluster is one party, whether it is given by name or by id', async () => {
   await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { id: OTHER_ACCOUNT, name: 'partner', created: 0 });
   const inStore = await hsmKey(kms);
   const hsm = cluster({ sharing: [{ account: OTHER_ACCOUNT, backupId: 'backup-1', role: 'founder' }] });
@@ -295,7 +295,7 @@ test('confined staff may still have a session from before the custodians', async
   assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
 });
 
-test('a "No" says that notice of an order can be delayed, by the rules alone', async () => {
+test('a "No" warns that notice of an order can be delayed whenever the rules allow a delay', async () => {
   const { value } = (await kms.rows.get(rulesTable, RULES_ROW)) ?? assert.fail();
   const caveats = async (who: string, maxNoticeDelayDays: number) => {
     await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, {

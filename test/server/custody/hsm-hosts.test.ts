@@ -103,7 +103,7 @@ for (const [other, party] of [
     assert.deepEqual((await judged()).exposed, parties);
   });
 
-test('an HSM that was given up still counts as having the keys, and its exports as unknown', async () => {
+test('an abandoned HSM still counts as having the keys, and its exports count as unknown', async () => {
   await putCluster('partners', { hsms: [hsmOn('own'), { ...hsmOn('partners'), address: ':1' }] });
   const stored = (await kms.rows.get(clusterTable, `${ACCOUNT}/${REGION}/${ID}`)) ?? assert.fail();
   const { put: [row] = [] } = giveUpHsms(stored, ({ machine }) => machine === 'partners', 1, {
@@ -152,7 +152,7 @@ test('an image under a recovery key changes no answer, even if the unlock code w
   assert.deepEqual(await holding(5), []);
 });
 
-test('a machine that the account added is the tenant’s, unless it is the server’s, removed, or shares its name', async () => {
+test('an added machine counts as the tenant’s, unless it is the server’s, was removed, or shares its name', async () => {
   const [id, address] = ['machine_1', '203.0.113.7'];
   const judge = async (names: readonly string[], more: readonly object[] = []) => {
     await putCluster(id, { elsewhere: id, machines: [{ id, names, added: 0 }, ...more], hsms: [hsmOn(id)] });
@@ -183,7 +183,7 @@ test('the address of a host in the settings is the server’s, and that of an ad
   assert.deepEqual([{}, { added: {} }].map(isServers), [true, false]);
 });
 
-test('a new HSM keeps the first addition of its machine, and conflicts with its removal', async () => {
+test('a new HSM keeps the time at which its machine was first added, and conflicts with the machine’s removal', async () => {
   const { rows } = kms;
   const [id, address] = ['machine_3', '203.0.113.8'];
   const client = { machine: address, machineId: id, options: { added: { id } } } as HostClient;
@@ -250,7 +250,7 @@ test('a restored cluster inherits the hosts of a source that is gone', async () 
   );
 });
 
-test('whoever restored a backup counts for the keys that it may have, and for later ones', async () => {
+test('an account that restored a backup counts for the keys in that backup, and for later keys', async () => {
   await putCluster('own-too', {});
   const content = { keys: 1, completed: 7 };
   await put('hsm-backup', 'backup-1', {

@@ -45,7 +45,7 @@ test('a session outlives the access key that obtained it', async () => {
   assert.deepEqual(verdicts, ['Possibly', 'Possibly']);
 });
 
-test('a copy can be read at its source, and may have been', async () => {
+test('present and past readers of the source count as readers of a copy', async () => {
   await sharedBucket('inbox', firm.partner, 'open/*');
   await s3('PUT', '/inbox/open/a', { body: 'secret' });
   await s3('PUT', '/archive');
@@ -71,7 +71,7 @@ test('a tenant gets no "No" for a copy from a bucket that it cannot see', async 
   assert.deepEqual(verdicts, ['Possibly', 'Not known']);
 });
 
-test('an object can be read where it was copied to, and may have been', async () => {
+test('present and past readers of a copy count as readers of the original', async () => {
   for (const name of ['/vault', '/staging']) await s3('PUT', name);
   await sharedBucket('outbox', firm.partner);
   await s3('PUT', '/vault/a', { body: 'secret', headers: under((await firm.key()).arn) });
@@ -117,7 +117,7 @@ test('a ciphertext can be read under the key that it was re-encrypted to', async
   assert.deepEqual(verdicts, ['Not known', 'Not known']);
 });
 
-test('a copy can be read where its source was also copied to', async () => {
+test('readers of one copy count as readers of another copy of the same source', async () => {
   for (const name of ['/origin', '/twin']) await s3('PUT', name);
   await sharedBucket('open-twin', firm.partner);
   await s3('PUT', '/origin/a', { body: 'secret' });
@@ -151,7 +151,7 @@ test('a copy can be read where its source was re-encrypted', async () => {
   }
 });
 
-test('the data of a key can be read where it was copied to under another', async () => {
+test('readers of a copy under another key count as readers of the first key’s data', async () => {
   const { arn } = await firm.key();
   await sharedBucket('export', firm.partner);
   await s3('PUT', '/export/other', { body: 'other' });

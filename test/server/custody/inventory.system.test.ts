@@ -18,7 +18,7 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(folder, join(parentPath, name)));
 
-test('each kind of token is in one table, or more with external key stores and HSM machines, which name it as their secret', () => {
+test('each table names its kind of token as its secret, and only external key stores and HSM machines reuse a kind', () => {
   const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
   // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is one too.
   assert.deepEqual(

@@ -64,7 +64,7 @@ function bestLevel({ judged }: Ladder, parties: readonly string[]): Level {
   return ways.some(({ brings }) => brings !== 'nothing') ? 'only-through' : 'no';
 }
 
-test('no level is better than its verdicts, and No also holds with orders to you and in use', () => {
+test('a level is never better than its verdicts, and a No stays No if you are ordered or the key is reconnected', () => {
   const seen = new Set<string>();
   for (const { ladder, inUse } of ladders(seeded('custody ladder')))
     for (const actor of everybodyIn(ladder)) {

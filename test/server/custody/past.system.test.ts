@@ -137,7 +137,7 @@ async function levelsOf(Subject: string): Promise<Record<'operator' | 'tenant', 
   return { operator: operator.Level, tenant: tenant.Level };
 }
 
-test('no read follows a "No", and most data that the partner cannot read gets one', async (t) => {
+test('the partner never reads data after a "No", and most data that it cannot read gets a "No"', async (t) => {
   const worlds = await Array.fromAsync({ length: rounds(21) }, (_, round) => arrange(round));
   // A read counts for objects that are written up to a second after it.
   for (const until = Date.now() + 1100; Date.now() < until; ) await sleep(100);

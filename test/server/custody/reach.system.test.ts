@@ -33,7 +33,7 @@ test('with nothing shared, outsiders get "No", and unclear declarations get "Not
   assert.equal(await firm.verdict('DE authority', arn), 'Yes', 'the operator is under EU law');
 });
 
-test('a chain of roles counts, then the sessions that it gave, then what was read', async () => {
+test('a chain of roles counts as access, and after its removal so do its sessions and past reads', async () => {
   const { arn, decrypts } = await firm.key();
   const first = await firm.role('first', trust(firm.partner));
   const second = await firm.role('second', trust(first), allow('kms:Decrypt', arn));
@@ -187,7 +187,7 @@ test('a read through a presigned URL is noted', async () => {
   assert.match(await notes(), /links was read through a presigned URL/);
 });
 
-test('a new data key needs no path, so it is not reported as a defect', async () => {
+test('generating a data key without a path to read is not reported as a defect', async () => {
   const Policy = policyOf(
     allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } }),
     allow('kms:GenerateDataKey', '*', { Principal: { AWS: firm.partner } }),

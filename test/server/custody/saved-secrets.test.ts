@@ -129,7 +129,7 @@ test('the tag keeps its history in order if the clock is set back, and refuses u
   assert.throws(() => set('Server'), /must be one of/);
 });
 
-test('a machine is never assumed to be neither the server’s nor the HSMs’', async () => {
+test('this machine is recognised as that of the server or of the HSMs, and any other needs --secrets-on', async () => {
   assert.equal(await locateThisMachine('localhost', '127.0.0.1'), 'server');
   assert.equal(await locateThisMachine('203.0.113.7', '127.0.0.2'), 'hsms');
   await assert.rejects(locateThisMachine('203.0.113.7', '203.0.113.8'), /--secrets-on elsewhere/);

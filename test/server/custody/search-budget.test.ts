@@ -24,7 +24,7 @@ function keyOf(account: AccountId, user: string): Gate {
   return { kind: 'key', arn, account, attempts, policy: allowing(user, 'kms:Decrypt', { Resource: '*' }) };
 }
 
-test('a spent budget gives possible access, but only to what that account can reach', async () => {
+test('if an account’s search budget is spent, access counts as possible, but only to what that account can reach', async () => {
   let last = OUTSIDER;
   for (let role = 0; role < 12; role++) {
     const id = newEntityId('role');

@@ -303,7 +303,7 @@ for (let round = 0; round < rounds(fixed.length); round++) {
   });
 }
 
-test('each of the six ways to read has succeeded, and the report foresaw most failures', (t) => {
+test('each of the six ways to read succeeds at least once, and the report predicts most failures', (t) => {
   t.diagnostic(JSON.stringify({ ...counts, unforeseen }));
   assert.equal(ways.size, 6, [...ways].join(', '));
   const failures = counts.foreseen + unforeseen.length;

@@ -248,7 +248,7 @@ test('those who run the server themselves declare one law, for the server and fo
   assert.doesNotMatch(next, /not declared/);
 });
 
-test('the people whom only a copy brings in are under the declared law too', async () => {
+test('parties that have access only to a copy are under the declared law too', async () => {
   const copy = { holder: inHsms, of: 'copy', first: made, last: made };
   const deliveries = async (topic: string) => (topic === copiesTopic(inEngine) ? [copy] : []);
   const reporter = reporterOf(

@@ -182,16 +182,20 @@ async function startReader(closing: AsyncDisposableStack, flags: string, setUp: 
   return reader;
 }
 
-test('on a laptop, the steps against an intruder and a thief end', options, async () => {
-  await using closing = new AsyncDisposableStack();
-  const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
-  await reader.storeData();
-  assert.equal(await reader.follow('US government'), 'no');
-  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
-  assert.match(await reader.follow('thief'), /only-through$/);
-});
+test(
+  'on a laptop, following the advice against an intruder and a thief comes to an end',
+  options,
+  async () => {
+    await using closing = new AsyncDisposableStack();
+    const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
+    await reader.storeData();
+    assert.equal(await reader.follow('US government'), 'no');
+    assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+    assert.match(await reader.follow('thief'), /only-through$/);
+  },
+);
 
-test('on a rented server, the steps against a government end', options, async () => {
+test('on a rented server, following the advice against a government comes to an end', options, async () => {
   await using closing = new AsyncDisposableStack();
   const setUp = '--self-hosted yes --law DE --provider Acme --provider-law US';
   const reader = await startReader(closing, PUBLIC, setUp);
@@ -200,12 +204,16 @@ test('on a rented server, the steps against a government end', options, async ()
   assert.equal(await reader.follow('provider'), 'no');
 });
 
-test('for a provider’s tenant, the steps against an intruder and the provider end', options, async () => {
-  await using closing = new AsyncDisposableStack();
-  const reader = await startReader(closing, PUBLIC, '--self-hosted no --law US --provider nobody');
-  await reader.becomeTenant();
-  await reader.storeData();
-  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
-  assert.equal(await reader.follow('provider'), 'for-now, no');
-  assert.equal(await reader.follow('US government'), 'no');
-});
+test(
+  'for a provider’s tenant, following the advice against an intruder and the provider comes to an end',
+  options,
+  async () => {
+    await using closing = new AsyncDisposableStack();
+    const reader = await startReader(closing, PUBLIC, '--self-hosted no --law US --provider nobody');
+    await reader.becomeTenant();
+    await reader.storeData();
+    assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+    assert.equal(await reader.follow('provider'), 'for-now, no');
+    assert.equal(await reader.follow('US government'), 'no');
+  },
+);

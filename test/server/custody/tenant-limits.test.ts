@@ -47,7 +47,7 @@ test('hiding a declared party never removes its role, nor gives the role a milde
   );
 });
 
-test('the search for a similar name gives up among many long ones', () => {
+test('the search for a similar name stops early if there are many long names', () => {
   const long = Array.from({ length: 100 }, (_, i) => String(i).padEnd(256, 'x'));
   assert.deepEqual(nearest('a'.repeat(255), [...long, 'a'.repeat(256)]), []);
   assert.deepEqual(nearest('payrol', [...long, 'payroll']), ['payroll']);

@@ -177,7 +177,7 @@ test('nothing that another tenant does changes a tenant’s report or errors', a
     assert.doesNotMatch(await call('acme', 'lockholm:ReportCustody', { After }), /merger|222222222222/);
 });
 
-test('what another account passes on is hidden, and is never answered with "No"', async () => {
+test('access that another account passes on is hidden from the tenant, and never yields "No"', async () => {
   const byPattern = { Resource: '*', Condition: { StringLike: { 'aws:PrincipalAccount': '22*' } } };
   for (const statement of [
     allow(ids.rival, 'kms:Decrypt'),
@@ -216,7 +216,7 @@ test('each operation needs its own permission', async () => {
   await assert.rejects(call('auditor', 'lockholm:ReportCustody'), /AccessDenied/);
 });
 
-test('a user is answered for by its own permissions, and by what it has received', async () => {
+test('the answer about a user depends on its own permissions and on the data that it has received', async () => {
   const code = async () => (await remote('ask', 'user/auditor', 'payroll')).code;
   const policy = { UserName: 'auditor', PolicyName: 'use' };
   assert.equal(await code(), 0);

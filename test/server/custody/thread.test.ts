@@ -32,7 +32,7 @@ function openThread(
   return { all, ask };
 }
 
-test('a question fails with the error of a source, whether the thread waits or blocks for it', async (t) => {
+test('a question fails with the error of its source, for asynchronous and blocking calls alike', async (t) => {
   const [unavailable, broken] = [new StoreError('unavailable', 'no database'), new TypeError('no settings')];
   let scan = (): Promise<readonly object[]> => Promise.reject(unavailable);
   const next = (after: string) => Promise.reject(new Error(`continued after ${after}`));
@@ -46,7 +46,7 @@ test('a question fails with the error of a source, whether the thread waits or b
   await assert.rejects(ask(), (error) => error === broken);
 });
 
-test('calls are served in the middle of a step of the analysis, whose memory is limited', async (t) => {
+test('calls are served while an analysis runs, and the memory of the analysis is limited', async (t) => {
   const server = await startServer();
   t.after(() => server.close());
   const { all, ask } = openThread(t, async () => []);

@@ -219,7 +219,7 @@ test('a key’s dependents are the account’s own buckets and volumes', async (
   await assert.rejects(refusal('lockholm:DescribeCustody', { Subject: KeyArn }), /there is no key/);
 });
 
-test('what the account cannot judge is listed as omitted', async () => {
+test('subjects that cannot be judged for the account are listed as omitted', async () => {
   const page = succeeded(
     await anyCaller(server)('lockholm:ListCustodyFindings', { After: 'bucket:' }, rival),
   );

@@ -1,4 +1,11 @@
-/** Every call that examines an account, with the fields that are kept of its answer. No other call can be made. */
+/**
+ * The table of every call that examines an AWS account, with the fields that are kept of its response.
+ *
+ * The report runs with a user's real credentials, and even read-only responses can contain secrets, such as
+ * the environment of a function. So a call that has no row here cannot be made, and a field that its row does
+ * not list is dropped before anything is saved or judged. A row also names the part of the report that is
+ * incomplete if the call fails. least-policy.ts derives the IAM policy from the same table.
+ */
 import type { commands } from './commands.ts';
 import type { Fields, FieldsOf, Kept } from './fields.ts';
 
@@ -20,7 +27,7 @@ interface CallRow<Name extends CallName> {
   readonly action?: string;
   /** The members of the request and of the answer that contain the token of the next page. */
   readonly pages?: readonly [keyof CallInput<Name>, keyof Output<Name>];
-  /** The error by which the service says that the setting does not exist. It counts as an empty answer. */
+  /** The error that the service returns if the setting does not exist. It counts as an empty response. */
   readonly absent?: string;
   /** Whether AWS omits the fields if there is nothing to report. Otherwise an answer without them is a failure. */
   readonly mayBeEmpty?: true;

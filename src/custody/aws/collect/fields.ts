@@ -29,7 +29,7 @@ export type Kept<F> = F extends 'text' | 'time'
         ? Kept<Document>
         : { readonly [Name in keyof F]?: Kept<F[Name]> };
 
-/** Returns the listed fields of a value, or undefined if it has another type. Its result passes through it unchanged. */
+/** Returns the listed fields of a value, or undefined if the value has the wrong type. It is idempotent. */
 export function keepFields(fields: Fields, value: unknown): unknown {
   if (fields === 'text') return typeof value === 'string' ? value : undefined;
   if (fields === 'flag') return typeof value === 'boolean' ? value : undefined;

@@ -1,4 +1,12 @@
-/** The kinds of resource that are listed by Region, one row each. buckets.ts and rds.ts have the rows of S3 and RDS. */
+/**
+ * The table of the AWS resources that are listed by Region. buckets.ts and rds.ts have the rows of S3 and
+ * RDS.
+ *
+ * Each service reports encryption in its own way, and a missing key can mean no encryption, a key that AWS
+ * owns, or a key that AWS manages. A wrong guess would misjudge the data. So each kind has a row with
+ * functions that list its resources, read their key setting, and find the ways in for outsiders ("openings").
+ * kind.ts runs the rows. A setting that a row does not recognise is reported as not known.
+ */
 import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type Named } from './kind.ts';
 import { bySharing, type Opening, policyOpenings } from './outsiders.ts';
 import { rdsKinds } from './rds.ts';

@@ -1,8 +1,12 @@
 /**
- * Finds the outsiders that a policy of AWS lets in. Our server refuses a policy that it does not understand, and knows
- * that it has no organizations or VPC endpoints. Here AWS is the enforcer, so each doubt counts against the owner: an
- * Allow that is not understood may let everybody in, a Deny that is not understood is ignored, and every condition
- * may hold unless it names accounts.
+ * Finds the outsiders that a policy on AWS lets in.
+ *
+ * Lockholm's own server refuses a policy that it cannot parse, and has no organizations or VPC endpoints.
+ * Here AWS enforces the policy, so every doubt counts against the owner:
+ *
+ * - An Allow that cannot be parsed may let everybody in.
+ * - A Deny that cannot be parsed is ignored.
+ * - Every condition may hold, unless it names accounts.
  */
 import type { AccountId } from '../../../base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../../base/scheduling/step-budget.ts';
@@ -94,7 +98,7 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
 
 /** An Allow counts whichever resource it names, because some services need none. */
 function readStatement(given: unknown): Statement | undefined {
-  // A Deny is dropped if it has NotPrincipal, because an exception may then reach further than we compute.
+  // Drop a Deny with NotPrincipal, because AWS may exempt more callers from it than we would.
   if (!isObject(given) || (given.Effect === 'Deny' && 'NotPrincipal' in given)) return undefined;
   const { Resource: _, NotResource: __, ...rest } = given;
   const statement = given.Effect === 'Allow' ? { ...rest, Resource: '*' } : given;
@@ -134,10 +138,12 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
   }
 }
 
-/** It stands for every account that a policy does not name. No policy can name it, because it has letters. */
+/**
+ * A placeholder for every account that a policy does not name. It contains letters, so it matches no real id.
+ */
 const STRANGER = 'any-stranger';
 
-/** Decides about strangers, and about each other account that the statements name. */
+/** Returns the openings for strangers, and for each other account that the statements name. */
 function callerOpenings(
   scope: Scope,
   statements: readonly Statement[],

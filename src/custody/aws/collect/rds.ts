@@ -10,7 +10,7 @@ interface RdsStorage {
   readonly KmsKeyId?: string;
 }
 
-/** The flag is false under a key that RDS owns, so the type decides if there is one. */
+/** RDS reports the flag as false under a key that it owns. So the type, if present, takes precedence. */
 const rdsKey = ({
   StorageEncryptionType: type,
   StorageEncrypted,

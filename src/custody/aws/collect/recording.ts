@@ -143,7 +143,7 @@ async function fetchPages(send: SendToAws, request: AwsRequest): Promise<AwsRepl
   }
 }
 
-/** Only lists are kept of an answer with pages. */
+/** Appends a page to the earlier ones. All kept fields of a paginated response are lists. */
 function appendPage(earlier: Record<string, unknown> | undefined, page: Record<string, unknown>) {
   if (earlier === undefined) return page;
   for (const [name, items] of Object.entries(page)) earlier[name] = [earlier[name] ?? [], items].flat();

@@ -62,7 +62,7 @@ export class Scope {
     return output as CallResult<Name> | undefined;
   }
 
-  /** Records a gap if an answer lacks a field that says who has access, unless its call has failed. */
+  /** Records a gap if a response lacks a field about access. If the scope already has a gap, it adds none. */
   require(field: unknown, what: string): void {
     if (field === undefined && this.#isComplete) this.addGap('access', `${what} is missing`);
   }

@@ -1,7 +1,10 @@
 /**
- * Describes each kind of protection on AWS as facts, and judges them with the rules of our own server. It judges twice:
- * with AWS inside every machine that it runs, and with the machines sealed of which AWS states that its operators have
- * no access. Both trust the maker of CloudHSM's devices. A government that can order AWS gets the same answers.
+ * Describes each kind of protection on AWS as facts, and judges them with the same rules as a Lockholm
+ * server.
+ *
+ * Each kind gets two levels. The first assumes that AWS can read the memory of its machines. The second
+ * excludes the services for which AWS states that its operators have no access. Both trust the maker of
+ * CloudHSM's devices. A government that can order AWS gets the same answers as AWS.
  */
 
 import type { Actor } from '../../actors.ts';
@@ -56,7 +59,10 @@ const arrangements: Readonly<Record<Exclude<Arrangement, 'unknown'>, readonly Fa
   'in-front': [holds(YOURS), uses(YOURS), { fact: 'passes', process: YOURS, key }],
 };
 
-/** Each machine runs one process of the same name. The rules need a root on each, which on AWS's is not AWS. */
+/**
+ * Each machine runs one process of the same name. The rules need a root user on each. On AWS's machines that
+ * is the maker of the hardware, so that sealed memory can keep AWS out.
+ */
 const machines: readonly FactWithoutBasis[] = [
   { fact: 'party', party: AWS, kind: 'host-provider', owner: AWS },
   { fact: 'party', party: MAKER, kind: 'root', owner: MAKER },

@@ -1,7 +1,10 @@
 /**
- * Looks for signs that an imported key was made in CloudHSM, exported, and the HSM deleted to save its price. No API
- * says where imported material came from, so the signs are evidence and never proof. AWS keeps the last backup of a
- * cluster for ever, so that sign outlasts CloudTrail's 90 days. The HSM may be in any examined account or Region.
+ * Looks for signs of the "cheap way": a key is generated in CloudHSM, exported and imported into KMS, and the
+ * HSM is then deleted to save its cost.
+ *
+ * No API reports where imported material came from, so the signs are evidence and never proof. One sign is in
+ * CloudTrail's events, which last 90 days. The other is the last backup of the cluster, which AWS keeps for
+ * ever. The HSM may be in any examined account or Region.
  */
 import type { HsmBackup, TrailEvent } from '../collect/hsms.ts';
 import { type AwsKey, keyIdOf } from '../collect/keys.ts';
@@ -58,16 +61,16 @@ export function cheapWayFinder(
 
 /** An HSM is backed up when it is deleted, so a backup from long before the key's creation is no sign. */
 function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]) {
-  const fitting = backups.flatMap((backup) => {
-    const made = backup.created === undefined ? undefined : days(backup.created);
-    if (made === undefined || dates.length === 0) return { backup, distance: Number.MAX_VALUE };
-    if (dates.every((date) => date - made > CLOSE_DAYS)) return [];
+  const candidates = backups.flatMap((backup) => {
+    const backupDay = backup.created === undefined ? undefined : days(backup.created);
+    if (backupDay === undefined || dates.length === 0) return { backup, distance: Number.MAX_VALUE };
+    if (dates.every((date) => date - backupDay > CLOSE_DAYS)) return [];
     return {
       backup,
-      distance: dates.reduce((least, date) => Math.min(least, Math.abs(date - made)), Infinity),
+      distance: dates.reduce((least, date) => Math.min(least, Math.abs(date - backupDay)), Infinity),
     };
   });
-  return fitting.sort((a, b) => a.distance - b.distance)[0];
+  return candidates.sort((a, b) => a.distance - b.distance)[0];
 }
 
 const describeBackup = (

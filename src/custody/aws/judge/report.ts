@@ -52,7 +52,10 @@ export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly 
 
 const canHideData = ({ topic, arn }: Gap): boolean => topic === 'data' && arn === undefined;
 
-/** Data that is not known may be the worst, so it must not leave the whole at "Yes, for now". */
+/**
+ * Returns the worst level of all data. "Not known" ranks above "Yes, for now" here, because unknown data may
+ * be at the worst level.
+ */
 function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefined {
   const found = new Set(resources.map(({ possible }) => possible));
   // An account that has only keys keeps them for data elsewhere.
@@ -96,7 +99,7 @@ export function parseAwsCheck(text: string): AwsCheck | undefined {
   return finding ? { finding } : level && { level };
 }
 
-/** A check also fails on the worse case of its kind, so that making things worse cannot pass it. */
+/** A check also fails on these more serious findings. Otherwise, making things worse could make it pass. */
 const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
   imported: 'cheap-way',
   'other-accounts': 'public',

@@ -1,9 +1,11 @@
 /**
- * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each change is
- * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
+ * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each
+ * change is applied to the subject's facts and evaluated, so the level that it promises is computed like any
+ * other.
  *
- * If the data must move to keep out the provider or a government, the step is the first way that does so, as in the
- * conclusion of compare.ts. A smaller move would have to be followed by that one anyway.
+ * Sometimes the data must move to keep out the provider or a government. The step is then the first way to
+ * encrypt that keeps them out, as in the conclusion of compare.ts. A smaller move is not advised, because the
+ * data would have to move again.
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -68,7 +70,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   // In a tenant's view, any path from another account leaves the answer unknown.
   const cuts = await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
   const inPlace = [...remediesInPlace(request), ...cuts];
-  // A key on this server is worse than the present one unless the provider has that one too.
+  // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
   const trials = [
@@ -102,7 +104,9 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   return undefined;
 }
 
-/** A step that several remedies share is kept at its last place, where it serves them all. */
+/**
+ * Joins the steps of the remedies. A shared step is kept only at its last position, where it serves them all.
+ */
 const stepsOf = (remedies: readonly Remedy[]): readonly string[] =>
   remedies.flatMap(({ steps }, index) =>
     steps.filter((step) => !remedies.slice(index + 1).some((later) => later.steps.includes(step))),
@@ -115,9 +119,12 @@ function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Leve
     : [level];
 }
 
-/** Returns `move` and as few of `optional` as raise the level, or undefined if all of them together do not. */
+/**
+ * Returns `move` with a minimal subset of `optional` that raises the level. Returns undefined if even all of
+ * them together do not raise it.
+ */
 async function smallestOf(request: Trial, optional: readonly Remedy[], move: readonly Remedy[]) {
-  const raising = async (needed: readonly Remedy[]) => {
+  const tryRemedies = async (needed: readonly Remedy[]) => {
     if (needed.length === 0) return undefined;
     const ladder = await ladderAfter(request, needed);
     const { standing } = ladder.placeWorst(request.actors.map((actor) => sameActorIn(ladder.judged, actor)));
@@ -125,10 +132,10 @@ async function smallestOf(request: Trial, optional: readonly Remedy[], move: rea
       ? { needed, after: ratingOf(standing) }
       : undefined;
   };
-  let best = await raising([...optional, ...move]);
+  let best = await tryRemedies([...optional, ...move]);
   if (best === undefined) return undefined;
   for (const remedy of optional)
-    best = (await raising(best.needed.filter((other) => other !== remedy))) ?? best;
+    best = (await tryRemedies(best.needed.filter((other) => other !== remedy))) ?? best;
   return best;
 }
 

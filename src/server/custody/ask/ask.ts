@@ -68,7 +68,10 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }
 
-/** For "No" and "Only through", returns until when the actor could read the server's memory, if it ever could. */
+/**
+ * If an actor with "No" or "Only through" could ever read the server's memory, returns a note on when that
+ * ended.
+ */
 export function inUseNotes(
   actor: Actor,
   { level, judged }: Standing,

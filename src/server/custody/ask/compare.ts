@@ -82,7 +82,10 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
   };
 }
 
-/** Some parties exist only for some ways. Strangers get a column only if it says something else than No. */
+/**
+ * Returns a column for each main party of any way. Strangers get one only if some answer about them is not
+ * "No".
+ */
 function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
   const columns = new Map<string, Column>();
   for (const ladder of ladders)

@@ -1,4 +1,8 @@
-/** Collects the facts that an answer rests on, with what a question supposes, and as they would be in use. */
+/**
+ * Collects the facts that an answer rests on, including those that the question supposes. If a key is
+ * disconnected, locked or awaiting import, it also collects the facts that would hold once the key is in use
+ * again.
+ */
 
 import type { Facts } from '../../../custody/facts.ts';
 import type { Cuts } from '../collect/access-path.ts';
@@ -16,7 +20,7 @@ export interface CollectedEvidence extends Collected, Evidence {
   readonly pathsInUse?: Collected['paths'];
 }
 
-/** With `cuts`, it returns what would be true without those permits. */
+/** The permits in `cuts` are treated as removed. */
 export async function collectEvidence(
   sources: ReporterParts,
   shared: Collector,

@@ -86,7 +86,8 @@ async function destinationsOf(
   { kind }: FoundSubject,
   places: readonly RelatedPlace[],
 ): Promise<readonly Destination[]> {
-  // The data of a key is whatever it encrypts. Other copies of a subject's sources have the same content.
+  // For a key, follow what it has encrypted. For other subjects, follow their buckets or pools, including
+  // their sources, whose other copies have the same content.
   const starts = places.filter(
     (place) => (place.kind === 'key') === (kind === 'key') && place.relation !== 'twin',
   );
@@ -141,7 +142,10 @@ async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }:
   return [...doubts, ...(await disclosedCopyFacts(sources.rows, place))];
 }
 
-/** One disk stands for its pool, because its relatives count. Where only a backup has the pool, its key does. */
+/**
+ * Returns the doubts about a copy in a pool. Judging one disk is enough, because its relatives count too. If
+ * only a backup still has the pool, the pool's key is judged.
+ */
 async function poolDoubts(parts: Parts, found: FoundSubject, { place, key }: Destination) {
   const { callers, disks, backups } = parts.collector;
   const pool = place.slice(poolTopic('').length);
@@ -193,24 +197,24 @@ const untraced = ({ collector, sources }: Parts): readonly Fact[] =>
     settle: sources.viewer === undefined ? NEW_DATA : ASK_OPERATOR,
   });
 
-/** Returns undefined for a subject that does not exist, or that the tenant who asks may not have judged. */
+/** Returns undefined if the subject does not exist, or if the tenant may not ask about it. */
 const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
   result.catch((error: unknown) => {
     if (error instanceof SubjectError) return undefined;
     throw error;
   });
 
-/** If a group can read the copy and none of its members can alone, all of them count. */
+/** Returns a doubt for each party that may read the copy. If only a group can, all its members count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const ladder = new Ladder({ facts }, subject);
   // The original is judged for governments without your parties, so the copy must be too.
-  const able = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
+  const ableActors = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
     .flatMap((actor) => [...new Set([actor, ladder.withoutYours(actor)])])
     .filter((actor) => !isSafe(ladder.own(actor).level));
   const readers = new Set<string>();
-  for (const { parties } of able.toSorted((a, b) => a.parties.length - b.parties.length))
+  for (const { parties } of ableActors.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
-  // Those who are only in the copy's facts, such as the company that hosts its HSMs, bring their own laws.
+  // Copy the laws of outsiders too, such as the host of the copy's HSMs. The original's facts may lack them.
   const isOutsider = (party: string) => ladder.judged.parties.owner(party) === party;
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),

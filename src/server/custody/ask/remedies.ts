@@ -1,4 +1,15 @@
-/** The table of remedies: the steps of each, and what they change. advice.ts chooses among them. */
+/**
+ * Lists the remedies: the changes that can improve an answer, such as revoking a grant or moving the data to
+ * a new key. advice.ts chooses among them.
+ *
+ * Advice is harmful if a user follows it and does not get the promised level. So no remedy states its own
+ * result. Each has the steps to print, and a model of their effect: permits to treat as removed (`cuts`), a
+ * change of the subject, or a change of the facts. advice.ts applies that model and evaluates the rules
+ * again. The steps of a remedy MUST achieve everything that its model assumes.
+ *
+ * There are three groups. `cutRemedy` removes permissions, `remediesInPlace` keeps the present keys, and
+ * `moveTo` encrypts the data again under a new key.
+ */
 
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
@@ -96,7 +107,10 @@ export function cutRemedy(cuts: Cuts): readonly Remedy[] {
 
 const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
 
-/** Returns the remedies that keep the present keys. The costliest is first, because unneeded ones are dropped in order. */
+/**
+ * Returns the remedies that keep the present keys. The costliest comes first, because advice.ts tries to drop
+ * them in this order.
+ */
 export function remediesInPlace(situation: Situation): readonly Remedy[] {
   const { found, collected, credentials } = situation;
   const { facts } = collected.facts;
@@ -225,12 +239,14 @@ function replaceBackups({ backups: groups }: Collected): readonly string[] {
       ? ['Erase the folder "replaced" in the data folder.']
       : []),
   ];
-  const lone = backups.filter(({ kind }) => kind !== 'repository');
+  const loneSnapshots = backups.filter(({ kind }) => kind !== 'repository');
   if (backups.length === 0) return history;
   return [
     ...history,
-    lone.length < backups.length ? 'lockholm backup prune --now' : 'lockholm backup create NEW_FOLDER',
-    ...lone.flatMap(({ id, where }) =>
+    loneSnapshots.length < backups.length
+      ? 'lockholm backup prune --now'
+      : 'lockholm backup create NEW_FOLDER',
+    ...loneSnapshots.flatMap(({ id, where }) =>
       where === 'moved'
         ? [`Destroy every copy of backup ${id}.`, sh`lockholm backup delete ${id} --gone`]
         : sh`lockholm backup delete ${id} --yes`,
@@ -254,7 +270,7 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   ];
 }
 
-/** Replaces the subject's keys by one that is created now. Its bucket, the parties and their past stay as they are. */
+/** Replaces the subject's keys with one new key. The bucket, the parties and their history are unchanged. */
 const underNewKey =
   (at: string, way: Way) =>
   (found: FoundSubject): FoundSubject => {
@@ -287,7 +303,7 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
 
 const MOVE_TO_OWN_SERVER = 'Copy the data to that server, and delete it here.';
 
-/** The words for a move of existing data, and for the choice of a way before there is any. */
+/** Each way has two phrases: one for moving existing data, and one for choosing the way for new data. */
 const movesFor = (audience: Audience) => ({
   'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
   'own-hsms': [

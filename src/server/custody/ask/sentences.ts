@@ -50,7 +50,7 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
     : `${capitalize(can)}.`;
 }
 
-/** Returns the subject of the sentence with its "can": the members that the proof needs, or who orders them. */
+/** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
 function agentWords(judged: Judged, actor: Actor, proof: Step): string {
   const members = allSteps(proof)
     .flatMap((step) => step.members)
@@ -62,7 +62,7 @@ function agentWords(judged: Judged, actor: Actor, proof: Step): string {
   return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
 }
 
-/** Marks an order that reaches its members only because a party without a declared law is under every law. */
+/** Returns a remark if the government can order these members only because their law is not declared. */
 function assumedLawWords({ world }: Judged, government: Actor, members: readonly string[]): string {
   const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
   return government.id === UNDECLARED_AUTHORITY || members.every(hasLaw) ? '' : ' (law not declared)';

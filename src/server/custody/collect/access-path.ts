@@ -1,4 +1,7 @@
-/** How a caller gets to a key or bucket through the API, as data for answers, advice and pictures. */
+/**
+ * The types that describe how a caller gets to a key or bucket through the API. Answers, advice and diagrams
+ * use them.
+ */
 
 /** A permit allows a step. Removing it is the smallest change that could end the step. */
 export interface Permit {
@@ -38,7 +41,7 @@ export interface AccessStep {
   readonly isCertain: boolean;
 }
 
-/** The shortest path of one party, or a certain one if there is any. */
+/** The best path of one party: a certain path if there is one, and otherwise the shortest. */
 export interface AccessPath {
   /** The party in the facts. Every actor has the paths of `anybody`. */
   readonly party: string;

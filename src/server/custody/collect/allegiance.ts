@@ -51,7 +51,7 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
 const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'> =>
   fact.fact === 'party' && fact.kind === 'tenant' && !tenants.includes(fact.party);
 
-/** An account that is declared as an outsider is the tenant itself where it owns the subject. */
+/** If the subject's own account is declared as an outsider, replaces that party with the tenant. */
 function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
   const [[account, ...others], [tenant]] = [owners.accounts, owners.tenants];
   const aliases = account && others.length === 0 ? accountAliases(account.id, account.name) : [];
@@ -66,8 +66,9 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
 }
 
 /**
- * "We run this server": the operator's people are the owner's, and the owner is root on its machines. A custodian or a
- * keeper of the seal who is declared under a foreign law stays apart, because an order to it would not reach the owner.
+ * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
+ * is root on the machines. Custodians and keepers of the seal who are declared under a foreign law are
+ * excluded, because they can be ordered without the owner.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -98,9 +99,9 @@ function runByOwner(
 }
 
 /**
- * Supposes a hosting company for each machine that has none declared, whoever runs it. The company is left out only
- * where it would change nothing: on the operator's machines while no law is declared, because the operator is then
- * under every law and can do as much.
+ * Assumes a hosting company for each machine that has none declared. There is one exception: the operator's
+ * machines, while no law is declared. The operator is then under every law and has the same access, so the
+ * company would change no answer.
  */
 function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
   const kind = 'host-provider';
@@ -113,19 +114,23 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
     ...people.each('provider'),
     ...factsOfKind(facts, 'provider').filter(({ host }) => host !== machine.host),
   ];
-  const open = new Set(
+  const undeclaredHosts = new Set(
     [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
       .flatMap(({ host }) => host ?? [])
       .filter((host) => people.each('law').length > 0 || yourHosts.includes(host)),
   ).difference(new Set(known.map(({ host }) => host)));
-  if (open.size === 0) return [];
-  // A hosting company that is declared without any machine may have these.
-  const untied = people.of(kind).filter((name) => known.every(({ party }) => party !== name));
-  const parties = [...new Set([kind, ...untied])];
+  if (undeclaredHosts.size === 0) return [];
+  // A hosting company that is declared without a machine may provide any of these machines.
+  const companiesWithoutMachine = people
+    .of(kind)
+    .filter((name) => known.every(({ party }) => party !== name));
+  const parties = [...new Set([kind, ...companiesWithoutMachine])];
   return withBasis(
     assumed('nobody declared whose machine this is, so it counts as rented'),
     { fact: 'party', party: kind, kind, owner: kind },
-    ...[...open].flatMap((host) => parties.map((party) => ({ fact: 'provider', party, host }) as const)),
+    ...[...undeclaredHosts].flatMap((host) =>
+      parties.map((party) => ({ fact: 'provider', party, host }) as const),
+    ),
   );
 }
 

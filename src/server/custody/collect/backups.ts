@@ -44,7 +44,8 @@ export function groupBackups(
     if (first === undefined) return [];
     if (first.kind === 'database') return [{ place: DATABASE, backups: alike, secrets: heldBy(first) }];
     const isDeclared = declared.has(backupName(first.id));
-    // The name has no backup id, so that keys of different ages, which are in different backups, get equal facts.
+    // Leave the backup's id out of the name. Keys of different ages are in different backups, but should get
+    // equal facts.
     const place = isDeclared ? backupName(first.id) : `${placeNames[first.where]} (${index + 1})`;
     return [{ place, backups: alike, secrets: heldBy(first) }];
   });
@@ -57,7 +58,10 @@ const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
   database: DATABASE,
 };
 
-/** Whether a backup counts as existing. One that was declared gone still does if it is found at its original path, or was in a bucket. */
+/**
+ * Whether a backup counts as existing. A backup that was declared gone still counts if it is found at its
+ * original path, or if it was in a bucket.
+ */
 export const backupExists = ({ deleted, where }: KnownBackup): boolean =>
   deleted === undefined || (deleted.how === 'declared' && where !== 'moved');
 

@@ -1,4 +1,15 @@
-/** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
+/**
+ * Translates between the API's principals and the report's parties: who can read a subject through the API
+ * now, and who has done so in the past.
+ *
+ * reach.ts finds paths from "origins": accounts, token issuers, and anybody. The rules reason about parties,
+ * which have owners and laws. If the two were not matched, a partner that is declared by name would get a
+ * "No" while its account can read the data.
+ *
+ * So an origin belongs to the party that is declared under its id or name, or else to a placeholder such as
+ * `account 111122223333`. Present access makes that party a keeper of the origin's credentials. Past access
+ * becomes an `unproven` fact, which limits the answer to "Not known" at best.
+ */
 
 import { parseAccountId } from '../../../base/ids.ts';
 import { assumed, recorded, withBasis } from '../../../custody/basis.ts';
@@ -30,7 +41,7 @@ interface CallersParts extends RecipientParts {
   readonly accountNames: ReadonlyMap<string, string>;
 }
 
-/** The collectors tie parties of these kinds to whatever they have, so the absence of a fact is meaningful. */
+/** The collectors add all facts about parties of these kinds. If such a party has none, it has no access. */
 const tiedByKind: readonly string[] = [
   'staff',
   'service-account',
@@ -114,7 +125,11 @@ export class Callers {
     };
   }
 
-  /** An S3 root has no policy, and that of an AWS managed key admits the whole account. There the bucket or volume decides. */
+  /**
+   * Returns the resources whose permissions guard the key. That is usually the key itself. But an S3 root has
+   * no policy, and the policy of an AWS managed key admits the whole account, so for those it is the bucket
+   * or the volume.
+   */
   async #gates(key: KeyHistory, question: Question): Promise<readonly Gate[]> {
     const { record, nameInFacts } = key;
     const { disk, relatives = [] } = question;
@@ -215,7 +230,10 @@ export class Callers {
       : this.partyOf(origin);
   }
 
-  /** The owner is an outsider for a copy in another account. Returns the doubts about that copy with it as the tenant. */
+  /**
+   * The facts of a copy in another account name the subject's owner as an outsider. Returns the doubts about
+   * that copy, with the owner renamed to the tenant.
+   */
   withOwnerAsTenant(question: Question, account: string, doubts: readonly Fact[]): readonly Fact[] {
     if (!isOwner(question, account) || this.#declaredAs(account).length > 0) return doubts;
     const { people, accountNames } = this.#parts;
@@ -229,7 +247,10 @@ export class Callers {
     });
   }
 
-  /** Adds the named caller as a party. In a tenant's report, adds the doubt about what other accounts pass on. */
+  /**
+   * Adds the caller that the question names as a party. In a tenant's report, it also adds a doubt if another
+   * account has access, because that account may have passed it on.
+   */
   questionFacts(question: Question, facts: readonly Fact[]): readonly Fact[] {
     const party = this.askedParty(question);
     const isNew = party !== undefined && !facts.some((fact) => fact.fact === 'party' && fact.party === party);
@@ -274,7 +295,7 @@ export class Callers {
   }
 }
 
-/** An account whose key protects objects in the bucket of another is an outsider there. */
+/** Whether the origin owns the subject. Owning only the key of another account's bucket is not enough. */
 const isOwner = ({ keys, bucketKeys = [], disk }: Question, origin: string): boolean =>
   (disk === undefined || disk.account === origin) &&
   keys.some(({ account }) => account === origin) &&

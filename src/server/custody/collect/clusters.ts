@@ -1,4 +1,16 @@
-/** Collects facts about this server's HSM clusters and custom key stores. */
+/**
+ * Finds which HSMs and backups hold a key material. It implements `HsmFacts` for the clusters of this server,
+ * and hsm.ts turns its results into facts.
+ *
+ * The cluster that generated a key is not the only place that has it. The key is also in the cluster's
+ * backups, in clusters that were restored from those, in backups of the server, and in HSMs that were lost
+ * before they could erase it. If one of these were missed, the report could call a key destroyed while it can
+ * still be recovered.
+ *
+ * So `clustersWithMaterial` examines the whole family: the first cluster, and all that descend from it
+ * through backups. It compares the times at which the material was generated and erased with those of each
+ * cluster and backup. If a time or the state of an HSM is unknown, the copy counts.
+ */
 
 import { type SecretsLocation, secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
 import type { AccountRegion } from '../../../base/ids.ts';
@@ -61,10 +73,12 @@ export interface ClusterParts {
   readonly stateOf: (hsmId: string) => HsmState | undefined;
   readonly isUnattended: (hsmId: string) => boolean;
   readonly machine: () => Promise<Machine>;
-  /** Returns the ids of HSM backups that a server backup contains, even if the originals were deleted. */
+  /** Returns the ids of the HSM backups that a server backup contains, even if the originals were deleted. */
   readonly copied: () => Promise<ReadonlySet<string>>;
   readonly serverBackups: () => Promise<readonly KnownBackup[]>;
-  /** The name in the setting `hsm-host`, if it is set. It stands for a machine whose name no row has. */
+  /**
+   * The name in the setting `hsm-host`, if it is set. It is used for a machine whose name is not recorded.
+   */
   readonly otherMachine: string | undefined;
   /** The names in the setting `hsm-hosts`. */
   readonly moreMachines?: readonly string[];
@@ -97,8 +111,9 @@ export class Clusters implements HsmFacts {
     const all = await valuesOf(rows, clusterTable);
     const own = all.find(({ id }) => id === material.clusterId);
     if (own === undefined) return undefined;
-    // All clusters of a family use the one copy in their device, and their backups have none.
-    const isGone = own.device !== undefined && material.erased !== undefined;
+    // A device has the family's only copy, and backups have none. So an erasure there removes the material
+    // from all clusters.
+    const isErasedInDevice = own.device !== undefined && material.erased !== undefined;
     const backups = await valuesOf(rows, hsmBackupTable);
     // A cluster of the same family may have received the material through a backup.
     const family = all.filter(
@@ -110,9 +125,9 @@ export class Clusters implements HsmFacts {
     const copied = await this.#parts.copied();
     const serverBackups = (await this.#parts.serverBackups()).filter(backupExists);
     const hostOf = this.#hostNames(all, machine);
-    // The material's past counts even if the cluster of that time has neither HSMs nor backups any more.
-    const held = family.filter((each) => each.id === own.id || hasHadHsms(each));
-    const pastMachines = held.flatMap((each) =>
+    // Past exposure still counts, even if the cluster no longer has HSMs or backups.
+    const clustersWithHsms = family.filter((each) => each.id === own.id || hasHadHsms(each));
+    const pastMachines = clustersWithHsms.flatMap((each) =>
       each.elsewhere === undefined ? [[machine.host]] : machinesOf(each).map(({ names }) => names),
     );
     const sharing = sharingOf(own, all, family, backups, material);
@@ -125,12 +140,12 @@ export class Clusters implements HsmFacts {
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
-        const isErased = isGone || (cluster.id === own.id && material.erased !== undefined);
+        const isErased = isErasedInDevice || (cluster.id === own.id && material.erased !== undefined);
         const holders = [...cluster.hsms, ...(cluster.lost ?? [])].filter(
-          (hsm) => !isErased || (!isGone && missedErasure(hsm, material)),
+          (hsm) => !isErased || (!isErasedInDevice && missedErasure(hsm, material)),
         );
         const members = this.#members(cluster, holders, machine, hostOf);
-        const kept = backups.filter((backup) => backup.clusterId === cluster.id);
+        const ownBackups = backups.filter((backup) => backup.clusterId === cluster.id);
         return {
           id: cluster.id,
           mode: cluster.start,
@@ -142,18 +157,20 @@ export class Clusters implements HsmFacts {
           hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
           sharing: cluster.id === own.id ? sharing : [],
           savedSecrets: this.#savedSecrets(cluster, all, hostOf),
-          backups: kept
+          backups: ownBackups
             .filter((backup) => mayHold(backup, material))
             .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
             .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
             .concat(serverBackups.flatMap((backup) => remoteImagesIn(backup, cluster, material, hostOf)))
-            .filter(() => !isGone),
+            .filter(() => !isErasedInDevice),
           isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => this.#parts.isOtherHere(id)),
           open: {
             machines: pastMachines,
-            from: Math.max(Math.min(...held.map(({ created }) => created)), material.made ?? 0),
+            from: Math.max(Math.min(...clustersWithHsms.map(({ created }) => created)), material.made ?? 0),
             to:
-              isErased && members.length === 0 ? material.erased : this.#closedSince(cluster, members, kept),
+              isErased && members.length === 0
+                ? material.erased
+                : this.#closedSince(cluster, members, ownBackups),
           },
           extractable: material.storeId === undefined,
           mayHaveUnknownExports,
@@ -161,9 +178,9 @@ export class Clusters implements HsmFacts {
         };
       })
       .filter(
-        ({ id, members, backups: kept, device, sharing: shares = [] }) =>
+        ({ id, members, backups: ownBackups, device, sharing: shares = [] }) =>
           device !== undefined ||
-          members.length + kept.length + shares.length > 0 ||
+          members.length + ownBackups.length + shares.length > 0 ||
           (mayBeOutside && id === own.id),
       );
   }
@@ -184,11 +201,11 @@ export class Clusters implements HsmFacts {
     // Exports from an HSM are recorded before the HSM is removed.
     const running = all.filter(({ state, hsms }) => state === 'ACTIVE' && hsms.length > 0);
     const exportsRecorded = await Promise.all(running.map((cluster) => this.#parts.recordExports(cluster)));
-    const silent = running.filter((_, index) => !exportsRecorded[index]);
+    const unreachable = running.filter((_, index) => !exportsRecorded[index]);
     return new Map(
       all.map(({ id, family }) => [
         id,
-        silent.filter((each) => each.family === family).map((each) => each.id),
+        unreachable.filter((each) => each.family === family).map((each) => each.id),
       ]),
     );
   }
@@ -253,28 +270,31 @@ export class Clusters implements HsmFacts {
     return (id) => (id === undefined ? host : (latest.get(id) ?? this.#parts.otherMachine));
   }
 
-  /** A restored cluster has the secrets of its source, so the statements of the whole family count. */
+  /**
+   * Returns the machines on which the cluster's secrets were saved, as its tag records. A restored cluster
+   * has the secrets of its source, so the tags of the whole family count.
+   */
   #savedSecrets(
     cluster: ClusterRecord,
     all: readonly ClusterRecord[],
     hostOf: HostOf,
   ): readonly SavedSecrets[] {
     const family = all.filter((each) => each.family === cluster.family);
-    const stated = (on: SecretsLocation) =>
+    const lastTaggedAt = (on: SecretsLocation) =>
       Math.max(...family.flatMap(({ secretsOn }) => secretsOn?.[on] ?? []));
     const live = family.find(({ state }) => !state.startsWith('DELETE'));
-    // The statement does not say on which machine of the HSMs they are, so all count.
+    // The tag does not record which machine of the HSMs has the secrets, so all of them count.
     const ofHsms = family
       .filter((each) => each.id === cluster.id || hasHadHsms(each))
       .flatMap((each) => (each.elsewhere === undefined ? [undefined] : machinesOf(each).map(({ id }) => id)));
     const hosts = { server: [hostOf(undefined)], hsms: [...new Set(ofHsms.map(hostOf))] };
     return (['server', 'hsms'] as const)
-      .filter((on) => Number.isFinite(stated(on)))
+      .filter((on) => Number.isFinite(lastTaggedAt(on)))
       .flatMap((on) => hosts[on].map((host) => ({ on, host })))
       .map(({ on, host }) => ({
         host,
         from: Math.min(...family.map(({ created }) => created)),
-        to: stated('elsewhere') > stated(on) ? stated('elsewhere') : undefined,
+        to: lastTaggedAt('elsewhere') > lastTaggedAt(on) ? lastTaggedAt('elsewhere') : undefined,
         removal: live && secretsTagCommand(live.id, 'elsewhere', live.region),
       }));
   }

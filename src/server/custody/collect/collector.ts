@@ -1,27 +1,33 @@
-/** Collects all facts about a subject from the running system. */
+/**
+ * Collects all facts about a subject, such as a key or a bucket, from the running server.
+ *
+ * The rules see only these facts, so a copy or a party that is missing here can yield a false "No". The other
+ * files of this folder each describe one part of the system, and `Collector.collect` is the one place that
+ * combines them. The order of its steps matters:
+ *
+ * 1. It finds every key and place that has had the subject's material or content (related.ts).
+ * 2. It gathers the facts about machines, secrets, callers, backups and HSMs.
+ * 3. If there are custodians, it replaces the powers of confined staff with shares of a quorum.
+ * 4. It adds the facts that depend on those so far, such as the places that a thief can read.
+ * 5. It applies the declared set-up (allegiance.ts). This comes after all parties were added, because they
+ *    inherit their laws from it.
+ */
 
 import type { AccountId } from '../../../base/ids.ts';
 import { recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
-import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import { distinctFacts, type Fact, type Facts, withNewParties } from '../../../custody/facts.ts';
 import { ANY_ACCOUNT, XKS_PROVIDER } from '../../../custody/names.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
-import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
-import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Disk } from '../../services/ec2/index.ts';
-import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
+import type { DeclaredSince } from '../records/declarations.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
 import { bucketKeyFacts } from './bucket-keys.ts';
-import { Callers } from './callers.ts';
-import {
-  type ContentProvider,
-  contentProviderFacts,
-  contentProviderNotes,
-  listContentProviders,
-} from './content-providers.ts';
+import type { Callers } from './callers.ts';
+import { type Common, readCommon } from './common.ts';
+import { contentProviderFacts, contentProviderNotes } from './content-providers.ts';
 import {
   arrivedIn,
   copyFacts,
@@ -32,36 +38,28 @@ import {
   namesInHsms,
   withUntracedImports,
 } from './copies.ts';
-import {
-  type AccountCredentials,
-  activeCredentials,
-  credentialFacts,
-  otherAccountFacts,
-} from './credentials.ts';
+import { type AccountCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
 import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
-import { checkDeclarations, declaredFacts } from './declared.ts';
-import { disclosureFacts, hasNotices } from './disclosures.ts';
-import { Disks } from './disks.ts';
+import { disclosureFacts } from './disclosures.ts';
+import type { Disks } from './disks.ts';
 import { objectKeyFacts } from './earlier-keys.ts';
-import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts';
+import { type AccessPeriod, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
 import { EVERY_CREDENTIAL, isUsable, useFacts } from './key-use.ts';
-import { collectKnownNames } from './known-names.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
-import { databaseHistory, machinesOf, withDistinctNodes } from './nodes.ts';
-import { People, peopleFacts } from './people.ts';
+import { machinesOf } from './nodes.ts';
+import { peopleFacts } from './people.ts';
 import type { Question } from './question.ts';
-import { Reach } from './reach.ts';
+import type { Reach } from './reach.ts';
 import { findRelated, type Related } from './related.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 import { stolenPlaceFacts } from './thief.ts';
-import { XksProxies } from './xks-proxies.ts';
 
 export interface Collected {
   readonly facts: Facts;
@@ -70,7 +68,7 @@ export interface Collected {
   readonly readNotes: readonly string[];
   /** Paragraphs about the XKS proxies that expose the key. */
   readonly proxyNotes: readonly string[];
-  /** How each party that can read the subject through the API would do so. */
+  /** The path of each party that can read the subject through the API. */
   readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
@@ -79,35 +77,12 @@ export interface Collected {
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;
   /** Clusters whose HSMs could not be asked for their exports. */
-  readonly silent: UnreachableClusters;
-  /** Returns what the report would make of these facts, if their `sole` facts were declared. */
+  readonly unreachable: UnreachableClusters;
+  /** Checks the `sole` facts among these as if they were declared. See `withUntracedImports` in copies.ts. */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
 
 export type FactsOfCopies = (related: Related) => Promise<readonly Fact[]>;
-
-interface Common {
-  readonly callers: Callers;
-  readonly custodians: RulesRecord | undefined;
-  readonly disks: Disks;
-  readonly proxies: XksProxies;
-  readonly people: People;
-  /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
-  readonly declared: readonly Fact[];
-  readonly warnings: readonly string[];
-  readonly machine: Machine;
-  readonly domainKeys: readonly number[];
-  readonly backups: readonly KnownBackup[];
-  readonly contentProviders: readonly ContentProvider[];
-  readonly credentials: readonly Credentials[];
-  readonly accounts: ReadonlyMap<string, Account>;
-  readonly erasurePending: boolean;
-  readonly hasNotices: boolean;
-  readonly accessPeriods: readonly AccessPeriod[];
-  readonly history: readonly DeclaredSince[];
-  readonly lostDeclarations: readonly DeclarationsEntry[];
-  readonly silent: UnreachableClusters;
-}
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */
 export class Collector {
@@ -121,68 +96,7 @@ export class Collector {
 
   /** Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again. */
   static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
-    const { rows } = sources;
-    // The journal comes first, so that a concurrent change does not look like a lost row.
-    const entries = await sources.declarationsEntries();
-    const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
-      await Promise.all([
-        sources.machine(),
-        sources.domainKeys(),
-        sources.backups(),
-        activeCredentials(rows),
-        listAccounts(rows),
-        sources.erasurePending(),
-        sources.declarations(),
-      ]);
-    const machine = withDistinctNodes(own, [sources.declared, ...history.map(({ facts }) => facts)].flat());
-    const accountNames = new Map<string, string>(accounts.map(({ id, name }) => [id, name]));
-    const silent = await sources.hsm.askExports(again);
-    const hsms = await sources.hsm.names();
-    const custodians = await getRules(rows);
-    const known = collectKnownNames({
-      machine,
-      backups: recordedBackups,
-      domainKeys,
-      accounts,
-      custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
-      hsms,
-    });
-    const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);
-    const people = new People(declared, known.accounts.flat());
-    const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
-    const accessPeriods = accessPeriodsOf(history, known);
-    const proxies = await XksProxies.open(rows);
-    const lostDeclarations = missingDeclarations(entries, history);
-    const read = {
-      proxies,
-      custodians,
-      people,
-      declared: [...declared, ...atWorst],
-      warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
-      machine,
-      domainKeys,
-      backups,
-      credentials,
-      erasurePending,
-      accessPeriods,
-      history,
-      lostDeclarations,
-      silent,
-      contentProviders: await listContentProviders(rows),
-      hasNotices: await hasNotices(rows),
-      disks: await Disks.open(rows),
-      callers: new Callers({
-        sources,
-        proxies,
-        people,
-        accountNames,
-        backups,
-        credentials: [...credentials, ...proxies.credentials],
-        reach: reach ?? (await Reach.open(sources)),
-        hasLostDeclarations: lostDeclarations.length > 0,
-      }),
-    };
-    return new Collector(sources, { ...read, accounts: new Map(accounts.map((each) => [each.id, each])) });
+    return new Collector(sources, await readCommon(sources, again, reach));
   }
 
   /** Returns a collector that shares all data with this one, but reads other HSMs. */
@@ -227,8 +141,9 @@ export class Collector {
   }
 
   /**
-   * With `cuts`, it returns what would be true without those permits. `ofCopies` returns the facts that follow from
-   * copies of the subject's data. No caller may add a party afterwards, because it would lack its laws.
+   * Returns the facts about a subject. The permits in `cuts` are treated as removed. `ofCopies` returns the
+   * facts that follow from copies of the subject's data. Callers MUST NOT add a party to the result, because
+   * that party would lack its laws.
    */
   async collect(asked: Question, cuts: Cuts = [], ofCopies?: FactsOfCopies): Promise<Collected> {
     const related = await findRelated(this.#sources, this.#common, asked);
@@ -238,18 +153,20 @@ export class Collector {
     const now = this.#sources.now();
     const accounts = [...new Set(keys.map(({ account }) => account))].map((id) => this.#account(id));
     const { holdings, known, hsmExports } = await this.#holdings(keys);
-    const held = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
+    const presentMaterials = new Set(
+      keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)),
+    );
     const context = {
       people,
       machine,
       domainKeys,
       tenantOf: (id: AccountId) => this.#account(id).tenant,
-      isHeld: (id: string) => held.has(id),
+      isHeld: (id: string) => presentMaterials.has(id),
       erasurePending,
       accessPeriods,
       knowsHsm: (lineage: string) => known.has(lineage),
       mayHaveUnknownExports: (material: MaterialHistory) => mayHaveUnknownExports(holdings, material),
-      escaped: (material: MaterialHistory) =>
+      findUntracedExport: (material: MaterialHistory) =>
         exportsOfMaterial(hsmExports, material).find(({ arrivedIn }) => arrivedIn.length === 0),
     };
     const keyOutputs = await keyOutputsOf(this.#sources, ownKeys);
@@ -270,7 +187,7 @@ export class Collector {
     const groups = groupBackups(backups, secrets, people);
     const machines = machinesOf(machine);
     const tenants = [...new Set(accounts.map(({ tenant }) => tenant))];
-    const unapproved = [
+    const factsWithoutCustodians = [
       ...declared,
       ...machines.flatMap((each) => [...peopleFacts(people, each, tenants), ...machineFacts(people, each)]),
       ...contentProviderFacts(this.#common.contentProviders, people, groups),
@@ -301,30 +218,37 @@ export class Collector {
       ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
       ...(await callers.receivedFacts(related, others)),
     ];
-    const facts = withCustodians(unapproved, this.#common, this.#sources);
+    const facts = withCustodians(factsWithoutCustodians, this.#common, this.#sources);
     const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
     const inFiles = settingFileFacts({ people, machine, keys, backups: groups, facts });
-    const stolen = stolenPlaceFacts([...facts, ...inFiles]);
+    const thiefFacts = stolenPlaceFacts([...facts, ...inFiles]);
     const collected = [
       ...(await checkSoleHolders(facts)),
       ...inFiles,
-      ...stolen,
+      ...thiefFacts,
       ...sessionKeyFacts(machine, facts),
-      ...objectKeyFacts(question, this.#common, [...facts, ...stolen]),
+      ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
       ...formerFacts(accessPeriods, facts),
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];
     const owners = { tenants, accounts: this.#ownersOf(question, keys) };
-    const applied = withSetUp(
+    const factsWithSetUp = withSetUp(
       withNewParties(collected, (await ofCopies?.(related)) ?? []),
       this.#common,
       owners,
     );
-    const all = [...applied, ...callers.untiedFacts(applied)];
-    const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
-    const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
-    const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
+    const all = [...factsWithSetUp, ...callers.untiedFacts(factsWithSetUp)];
+    const usableKeys = keys.filter((key) => this.#use(key, holdings, now).length > 0);
+    const paths = usableKeys.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
+    const found = {
+      paths,
+      holdings,
+      backups: groups,
+      keyOutputs,
+      hsmExports,
+      unreachable: this.#common.unreachable,
+    };
     return {
       facts: { at: toIsoTime(now), facts: distinctFacts(all) },
       relatives: question.relatives ?? [],
@@ -375,7 +299,8 @@ export class Collector {
   }
 
   /**
-   * Finds the clusters that hold each material, and its exports. `known` has the lineages from this server's clusters.
+   * Finds the clusters that hold each material, and its exports. `known` has the lineage ids of the materials
+   * that come from this server's clusters.
    */
   async #holdings(keys: readonly KeyHistory[]) {
     const holdings: ClusterWithMaterial[] = [];
@@ -387,8 +312,8 @@ export class Collector {
           const clusters = await this.#sources.hsm.clustersWithMaterial(name);
           if (name.lineage !== undefined) {
             const owner = (await this.#sources.hsm.ownerOf(name.clusterId)) ?? key.account;
-            const left = await hsmExportsOf(this.#sources.rows, owner, name.lineage);
-            hsmExports.set(name.lineage, arrivedIn(keys, left));
+            const lineageExports = await hsmExportsOf(this.#sources.rows, owner, name.lineage);
+            hsmExports.set(name.lineage, arrivedIn(keys, lineageExports));
             if (clusters !== undefined) known.add(name.lineage);
           }
           holdings.push(...(clusters ?? []).map((cluster) => ({ key, material, cluster })));

@@ -1,4 +1,7 @@
-/** The providers of the stores that have had the content of objects. With it they get no key in any form. */
+/**
+ * Facts about the providers of the buckets that have stored the content of objects. The content is encrypted,
+ * and no key is stored with it.
+ */
 
 import { assumed, recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis } from '../../../custody/facts.ts';
@@ -49,7 +52,10 @@ export function contentProviderFacts(
   ];
 }
 
-/** Addresses cannot show that two stores have different providers. Only declaring both does. */
+/**
+ * Assumes that one provider has both the objects and the backups, unless both providers are declared.
+ * Different addresses do not prove different companies.
+ */
 function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): readonly Fact[] {
   if (people.isDeclared(KIND) && people.isDeclared('backup-provider')) return [];
   const inBuckets = backups.filter(({ backups: [first] }) => first?.where === 'bucket');
@@ -61,7 +67,7 @@ function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): r
   );
 }
 
-/** Says what each provider learns. A tenant is not shown the address of the operator's store. */
+/** Returns a note on what each provider learns. A tenant is not shown the address of the operator's store. */
 export const contentProviderNotes = (
   providers: readonly ContentProvider[],
   isTenant: boolean,

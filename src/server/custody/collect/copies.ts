@@ -28,9 +28,9 @@ export const hsmExportsOf = async (
   lineage: string,
 ): Promise<readonly HsmExport[]> =>
   Promise.all(
-    (await exportsOf(rows, account, lineage)).map(async (left) => ({
-      ...left,
-      arrivedIn: await importsOf(rows, left.wrappedHash),
+    (await exportsOf(rows, account, lineage)).map(async (hsmExport) => ({
+      ...hsmExport,
+      arrivedIn: await importsOf(rows, hsmExport.wrappedHash),
     })),
   );
 
@@ -61,8 +61,9 @@ export async function copiesOf(sources: Sources, keys: readonly KeyHistory[]): P
 }
 
 /**
- * Returns the keys that can be used in place of another, each under that other's name. Only the ciphertexts of symmetric
- * encryption keys are bound to a key id, which related multi-Region keys share.
+ * Returns the keys that can be used in place of one of `own`, each renamed to the key that it replaces. A
+ * symmetric encryption key binds its ciphertexts to its id, so only a related multi-Region key can replace
+ * it. Any other key can be replaced by a key with the same material.
  */
 export function interchangeableKeys(
   own: readonly KeyHistory[],
@@ -94,15 +95,16 @@ async function placesOf(
   const places = new Set(twins.map((twin) => `${account}/${twin}`));
   for (const { lineage, clusterId } of namesInHsms(material)) {
     if (lineage === undefined) continue;
-    const left = await hsmExportsOf(rows, (await hsm.ownerOf(clusterId)) ?? account, lineage);
-    for (const place of left.flatMap(({ arrivedIn }) => arrivedIn)) places.add(place);
+    const hsmExports = await hsmExportsOf(rows, (await hsm.ownerOf(clusterId)) ?? account, lineage);
+    for (const place of hsmExports.flatMap(({ arrivedIn }) => arrivedIn)) places.add(place);
   }
   return [...places];
 }
 
 /**
- * A sole holder may have imported its copy into another account, where fingerprints differ. Unless that is ruled out,
- * this returns the facts with that party as a mere keeper, so the material has an unknown holder again.
+ * Checks the `sole` facts. A sole holder may have imported its copy into another account too, and
+ * fingerprints cannot be compared across accounts. Unless such an import is ruled out, the party becomes an
+ * ordinary keeper, so the material has an unknown holder again.
  */
 export async function withUntracedImports(
   { rows, viewer }: Sources,
@@ -157,14 +159,20 @@ function materialIn(place: string): { readonly key: KeyName; readonly id: string
 }
 
 /** Returns the identifiers of a material in the HSMs that hold it or exported it. */
-export const namesInHsms = ({ inHsm, leftHsms }: MaterialHistory): readonly HsmMaterialName[] => [
+export const namesInHsms = ({ inHsm, sourceHsms }: MaterialHistory): readonly HsmMaterialName[] => [
   ...(inHsm ? [inHsm] : []),
-  ...leftHsms,
+  ...sourceHsms,
 ];
 
-/** Adds to each export those of `keys` that imported it. This also finds imports from before exports were recorded. */
-export const arrivedIn = (keys: readonly KeyHistory[], left: readonly HsmExport[]): readonly HsmExport[] =>
-  left.map((each) => {
+/**
+ * Adds to each export the members of `keys` that imported it. This also finds an import that happened before
+ * the export was recorded.
+ */
+export const arrivedIn = (
+  keys: readonly KeyHistory[],
+  hsmExports: readonly HsmExport[],
+): readonly HsmExport[] =>
+  hsmExports.map((each) => {
     const given = keys.filter(({ materials }) =>
       materials.some(({ lineage }) =>
         lineage.some(({ arrival }) => arrival?.wrappedHash === each.wrappedHash),

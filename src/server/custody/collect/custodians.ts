@@ -45,10 +45,12 @@ export interface CustodianContext {
 }
 
 /**
- * Returns the accounts in which staff may still have a session. A session outlives the access key that obtained it, and
- * that key may have been used after the rules began. So each live session counts until all sessions were ended once.
- * Even then one counts that a role has obtained, if its chain of sessions leads back to before the rules: such a chain
- * survives the routine replacement of the key that signs sessions.
+ * Returns the accounts in which staff may still have a session that no custodian approved.
+ *
+ * Staff may have used an old access key after the rules began, and a session outlives the key that obtained
+ * it. So every live session counts, until all sessions have been ended once. After that, a session still
+ * counts if a role obtained it through a chain of sessions that began before the rules. Such a chain survives
+ * the routine replacement of the key that signs sessions.
  */
 function accountsWithOlderSessions(
   issued: Issued,
@@ -66,8 +68,8 @@ function accountsWithOlderSessions(
 }
 
 /**
- * Replaces the powers that the server gives to confined staff with shares of them. Everyone in the rules has a share
- * too, because each can be the requester.
+ * Replaces each power of confined staff with a quorum. Each member of staff gets a share. So does each person
+ * in the rules, because any of them can be the requester.
  */
 export function withCustodians(
   facts: readonly Fact[],
@@ -78,17 +80,18 @@ export function withCustodians(
   if (custodians === undefined) return facts;
   const staff = people.of('staff');
   // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other accounts.
-  const older = credentials.filter(({ created }) => created <= custodians.established);
+  const olderAccessKeys = credentials.filter(({ created }) => created <= custodians.established);
   const inSession = accountsWithOlderSessions(context.callers.reach.issued, custodians.established, sources);
-  const accounts = [...older.map(({ account }) => account), ...inSession];
-  const kept = new Set(accounts.flatMap((account) => [account, ANY_ACCOUNT].map(credentialName)));
+  const accounts = [...olderAccessKeys.map(({ account }) => account), ...inSession];
+  const keptCredentials = new Set(accounts.flatMap((account) => [account, ANY_ACCOUNT].map(credentialName)));
   const ofProxies = credentialName(XKS_PROVIDER);
   if (context.proxies?.credentials.some(({ created }) => created <= custodians.established))
-    kept.add(ofProxies);
+    keptCredentials.add(ofProxies);
   const isSeen = (secret: string) =>
     secret === ofProxies || secret.startsWith(credentialName(sources.viewer ?? ''));
   const needsQuorum = (secret: string) =>
-    secret === COMMAND || (isSeen(secret) && !kept.has(secret) && !inSession.includes(UNKNOWN_HOLDER));
+    secret === COMMAND ||
+    (isSeen(secret) && !keptCredentials.has(secret) && !inSession.includes(UNKNOWN_HOLDER));
   const isPower = (fact: Fact): fact is FactOf<'keeper'> =>
     fact.fact === 'keeper' &&
     fact.basis.basis === 'enforced' &&

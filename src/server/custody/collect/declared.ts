@@ -96,14 +96,18 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
   const checked = here.map((fact) => checkedFact(fact, names, parties, declared));
   return {
     facts: [
-      ...checked.flatMap(({ counts, because }) => (because === undefined ? (counts ?? []) : [])),
+      ...checked.flatMap(({ effectiveFact, because }) =>
+        because === undefined ? (effectiveFact ?? []) : [],
+      ),
       ...onEachNode,
     ],
-    atWorst: checked.flatMap(({ counts, because }) => (because === undefined ? [] : (counts ?? []))),
-    warnings: checked.flatMap(({ counts, because }, index) => {
+    atWorst: checked.flatMap(({ effectiveFact, because }) =>
+      because === undefined ? [] : (effectiveFact ?? []),
+    ),
+    warnings: checked.flatMap(({ effectiveFact, because }, index) => {
       const written = given[index];
       if (because === undefined || written === undefined) return [];
-      const worst = counts && (counts.fact === 'law' ? 'every law' : factText(counts));
+      const worst = effectiveFact && (effectiveFact.fact === 'law' ? 'every law' : factText(effectiveFact));
       const instead = worst === undefined ? 'It does not count' : `It counts as ${worst}`;
       return [`The declaration ${factText(written)} is not accepted as written: ${because}. ${instead}.`];
     }),
@@ -131,7 +135,7 @@ function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNa
 
 interface CheckedFact {
   /** The fact to use, or undefined if the declaration is ignored. */
-  readonly counts?: Fact;
+  readonly effectiveFact?: Fact;
   readonly because?: string;
 }
 
@@ -151,10 +155,10 @@ function checkedFact(
     case 'law':
       return parties.has(fact.party) ? checkedLaw(fact) : unknownParty(fact.party, parties);
     case 'confined':
-      return parties.has(fact.party) ? { counts: fact } : unknownParty(fact.party, parties);
+      return parties.has(fact.party) ? { effectiveFact: fact } : unknownParty(fact.party, parties);
     case 'selfhosted':
       return known.accounts.flat().includes(fact.account)
-        ? { counts: fact }
+        ? { effectiveFact: fact }
         : { because: `there is no account ${fact.account}` };
     case 'place':
       return checkedPlace(fact, known);
@@ -171,27 +175,29 @@ const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact =
   because: `nobody is called ${name}${didYouMean(name, [...parties])}`,
 });
 
-/** A text that names no law stays as it is, and rule 19 reads it as every law. */
+/** An unrecognised law is kept as it is written, and rule 19 treats it as every law. */
 function checkedLaw(fact: Fact & { readonly fact: 'law' }): CheckedFact {
   const law = parseLaw(fact.law);
-  return law === undefined ? { counts: fact, because: unknownLaw(fact.law) } : { counts: { ...fact, law } };
+  return law === undefined
+    ? { effectiveFact: fact, because: unknownLaw(fact.law) }
+    : { effectiveFact: { ...fact, law } };
 }
 
 /** A party that is declared to belong to an unknown party belongs to the operator. */
 function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: ReadonlySet<string>): CheckedFact {
   const { owner } = fact;
-  if (owner !== OWNER && parties.has(owner)) return { counts: fact };
+  if (owner !== OWNER && parties.has(owner)) return { effectiveFact: fact };
   return {
-    counts: { ...fact, owner: OPERATOR },
+    effectiveFact: { ...fact, owner: OPERATOR },
     because: `an owner must be ${OPERATOR}, ${TENANT} or a declared name, and ${owner} is none of these`,
   };
 }
 
 function checkedPlace(fact: Fact & { readonly fact: 'place' }, known: KnownNames): CheckedFact {
   if (!known.places.includes(fact.place)) return { because: `there is no place ${fact.place}` };
-  if (fact.until === undefined || !known.present.includes(fact.place)) return { counts: fact };
+  if (fact.until === undefined || !known.present.includes(fact.place)) return { effectiveFact: fact };
   const { until: _, ...there } = fact;
-  return { counts: there, because: `${fact.place} is still where it was` };
+  return { effectiveFact: there, because: `${fact.place} is still where it was` };
 }
 
 /** Without a quorum, one share may be enough, so it counts as the whole secret. */
@@ -222,7 +228,15 @@ const fields: Readonly<Record<string, Named>> = {
   secret: { kind: 'secret', all: ({ secrets }) => secrets, worst: () => SEAL },
 };
 /** Facts that give a party access. All others restrict access, and are ignored if they name something unknown. */
-const powers: readonly FactName[] = ['root', 'provider', 'account', 'net', 'keeper', 'share', 'reader'];
+const grantingFacts: readonly FactName[] = [
+  'root',
+  'provider',
+  'account',
+  'net',
+  'keeper',
+  'share',
+  'reader',
+];
 /** Material ids are too many to look up, so only their format is checked. */
 const MATERIAL = /^(?:[0-9a-f]{64}$|hsm-keys?:)/;
 
@@ -232,12 +246,12 @@ function checkedNames(fact: Fact, known: KnownNames): CheckedFact {
     const name = values[field];
     return typeof name === 'string' && !all(known).includes(name) && !MATERIAL.test(name);
   });
-  if (wrong === undefined) return { counts: fact };
+  if (wrong === undefined) return { effectiveFact: fact };
   const [field, { kind, worst }] = wrong;
   const hint = field === 'host' ? `: this one is called ${known.host}, or ${THIS}` : '';
   const because = `there is no ${kind} ${String(values[field])}${hint}`;
-  if (!powers.includes(fact.fact)) return { because };
+  if (!grantingFacts.includes(fact.fact)) return { because };
   // A share of an unknown secret has no known quorum, so treat it as the whole secret.
   const name = fact.fact === 'share' ? 'keeper' : fact.fact;
-  return { counts: { ...fact, fact: name, [field]: worst(known) } as Fact, because };
+  return { effectiveFact: { ...fact, fact: name, [field]: worst(known) } as Fact, because };
 }

@@ -47,7 +47,9 @@ export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
   return withBasis(recorded('store'), ...facts);
 }
 
-/** Returns the doubts about data that was copied to `arn`, where it no longer is. They hold under every law. */
+/**
+ * Returns doubts if an order covered `arn`, which once had a copy of the data. They apply under every law.
+ */
 export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<readonly Fact[]> {
   const because = `may have received a copy from ${arn}`;
   return (await Array.fromAsync(ordersOn(rows, [arn]), partyOf)).flatMap((party) =>
@@ -55,7 +57,10 @@ export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<reado
   );
 }
 
-/** Returns the names under which an order records a key, or the places from which content may have been copied. */
+/**
+ * Returns the names to look up in the orders: those of a key, or those of the places from which the content
+ * may have been copied.
+ */
 function namesInOrders({ question, keys, places }: RelatedPlaces): readonly string[] {
   const { subject, earlierBuckets, disk, relatives = [] } = question;
   const topics = (kind: RelatedPlace['kind'], relation: RelatedPlace['relation']) =>

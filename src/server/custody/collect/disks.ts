@@ -35,13 +35,16 @@ export function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, dis
   return {
     nameInFacts: `access to ${id}`,
     account: disk.account,
-    materials: [{ id, backend: 'volume', lineage: [], leftHsms: [], storagePeriods }],
+    materials: [{ id, backend: 'volume', lineage: [], sourceHsms: [], storagePeriods }],
   };
 }
 
 export const isVolumeKey = ({ materials }: KeyHistory): boolean => materials[0]?.backend === 'volume';
 
-/** Returns what protects the content in one pool. The history is undefined if the key is hidden from the tenant. */
+/**
+ * Returns the material and the key that protect one pool. `history` is undefined if the key is hidden from
+ * the tenant.
+ */
 export async function protectionOf(rows: Rows, disk: Disk, { dataKey }: Provenance) {
   const under: ObjectsUnder = await resolveMaterial(rows, {
     material: dataKey ? dataKey.materialId || dataKey.keyArn : UNENCRYPTED,
@@ -78,7 +81,10 @@ export class Disks {
     return this.#byPool.get(pool) ?? [];
   }
 
-  /** Returns a time before which none of the disk's content existed: the creation of its first source, or 0 if that is gone. */
+  /**
+   * Returns the earliest time at which the disk's content can have existed. That is the creation of its first
+   * source, or 0 if that source was deleted.
+   */
   firstWritten(disk: Disk): number {
     const [source] = disk.earlier;
     const first = source === undefined ? disk : this.#firstOfPool.get(source.pool);
@@ -94,7 +100,9 @@ export class Disks {
     });
   }
 
-  /** Adds to a question its `relatives`, and the keys under which they or a backup have the content. */
+  /**
+   * Adds `relatives` to a question. It also adds each key under which a relative or a backup has the content.
+   */
   async widen(question: Question, backups: readonly KnownBackup[]): Promise<Question> {
     const { disk, subject } = question;
     if ('key' in subject)
@@ -163,7 +171,7 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
     return key.materials[0]?.id === UNENCRYPTED ? disk.dataKey === undefined : hasOpenKey(disk);
   });
 
-/** Returns what the volume host has in memory, and where content is stored without encryption. */
+/** Returns facts about the volume host's memory, and about content that is stored without encryption. */
 function diskFacts(
   { machine, accessPeriods }: MaterialContext,
   { subject, keys, relatives = [] }: Question,

@@ -1,4 +1,4 @@
-/** Decides which of the keys that objects were under before still count: rule 24. */
+/** Rule 24: decides which former keys of an object still count, because a copy under them may exist. */
 
 import { recorded, withBasis } from '../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../custody/facts.ts';
@@ -33,8 +33,9 @@ export function withEarlierMaterials(question: Question, backups: readonly Known
 }
 
 /**
- * Returns who may have an object key. A rewrap keeps that key, so every party counts that could read the old row. If
- * the earlier material is unknown, so does every party that can read a copy now.
+ * Returns facts about the parties that may have an object's own key. A rewrap does not change that key, so
+ * every party that could read the old row counts. If the earlier material is unknown, every party that can
+ * read a copy now counts too.
  */
 export function objectKeyFacts(
   { earlier = [] }: Question,

@@ -21,9 +21,12 @@ export interface AccessPeriod {
   readonly from: number;
   readonly to: number | undefined;
   readonly people: People;
-  /** The keepers that invalid declarations count as, such as holders of shares without a quorum. */
+  /**
+   * The keepers that result from reading invalid declarations as the worst case. For example, a share without
+   * a quorum counts as the whole secret.
+   */
   readonly keepersAtWorst: readonly FactOf<'keeper'>[];
-  /** Who could read memory and data folder. */
+  /** The parties that could read the memory and the data folder. */
   readonly partiesWithAccess: readonly string[];
 }
 
@@ -60,7 +63,7 @@ export const accessPeriodsOf = (
       const ever = host === THIS ? (known.nodes?.ever ?? []) : [];
       const [own = { host, user }] = ever;
       const nodes = { present: ever, ever };
-      const then = {
+      const namesAtThatTime = {
         ...known,
         host: own.host,
         user: own.user,
@@ -68,7 +71,7 @@ export const accessPeriodsOf = (
         users: [own.user, ...known.users],
         present: [],
       };
-      const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
+      const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), namesAtThatTime);
       const people = new People([...declared, ...factsOfKind(atWorst, 'law')]);
       const partiesWithAccess = [
         ...new Set([own, ...ever].flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
@@ -86,7 +89,10 @@ export const accessPeriodsOf = (
 
 const secretHolders = (people: People) => [...people.each('keeper'), ...people.each('share')];
 
-/** A former reader of the data folder may have found the seal there. A keeper of the seal could open any copy. */
+/**
+ * Adds former readers to the parties with access, in two cases. A reader of the data folder may have found
+ * the seal there. A reader who also kept the seal could open the copy that it read.
+ */
 function withFormerReaders(period: AccessPeriod, _index: number, all: readonly AccessPeriod[]): AccessPeriod {
   const { people, partiesWithAccess } = period;
   const present = all.at(-1)?.people.each('reader') ?? [];
@@ -164,18 +170,23 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: readonly Fact[]): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);
-  const kept = before.flatMap(({ people, keepersAtWorst }) => [...secretHolders(people), ...keepersAtWorst]);
+  const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
+    ...secretHolders(people),
+    ...keepersAtWorst,
+  ]);
   const quorums = before.flatMap(({ people }) => people.each('quorum'));
   const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
   const known = [
     ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
-    ...kept.map(({ party }) => party),
+    ...formerHolders.map(({ party }) => party),
   ];
-  const gone = new Set(known.filter((party) => !present.has(party)));
-  const laws = before.flatMap(({ people }) => people.each('law')).filter(({ party }) => gone.has(party));
-  // Naming those in a role must not turn the unnamed ones of the time before into strangers.
+  const formerParties = new Set(known.filter((party) => !present.has(party)));
+  const laws = before
+    .flatMap(({ people }) => people.each('law'))
+    .filter(({ party }) => formerParties.has(party));
+  // The placeholder of a role still belongs to the operator after the role's people are declared by name.
   const ownerOf = (party: string) => (SERVER_ROLES.some((role) => role === party) ? OPERATOR : party);
-  const former = [...gone].map(
+  const former = [...formerParties].map(
     (party): FactWithoutBasis => ({
       fact: 'party',
       party,
@@ -183,5 +194,5 @@ export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: reado
       owner: ownerOf(party),
     }),
   );
-  return [...withBasis(recorded('store'), ...former), ...laws, ...kept, ...quorums];
+  return [...withBasis(recorded('store'), ...former), ...laws, ...formerHolders, ...quorums];
 }

@@ -163,7 +163,10 @@ export function entityGate(entity: User | Role): Gate {
     : { ...common, kind: 'user', attempts: by(CREATE_ACCESS_KEY), isPrivate: true };
 }
 
-/** The ways to take over an account. They include any way to become a principal that `entityGate` and steps.ts do not model. */
+/**
+ * The actions that take over an account. Any way to become a principal counts as one, unless `entityGate` or
+ * steps.ts models it.
+ */
 export const takeovers: readonly Attempt[] = [...actionsWith('account'), ...actionsWith('becomes')]
   .filter((action) => ![ASSUME_ROLE, ASSUME_WITH_TOKEN, CREATE_ACCESS_KEY, FEDERATE].includes(action))
   .flatMap((action): readonly Attempt[] => [

@@ -7,7 +7,9 @@ import type { KnownBackup, Machine } from './sources.ts';
 /** Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is unknown. */
 export type HostOf = (machine: string | undefined) => string | undefined;
 
-/** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
+/**
+ * If a server backup has images of the cluster that may hold the material, returns them as one HSM backup.
+ */
 export function imagesIn(
   { id, created, completed = Infinity, hsmImages }: KnownBackup,
   cluster: ClusterRecord,
@@ -19,7 +21,10 @@ export function imagesIn(
   return [{ id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens }];
 }
 
-/** Like `imagesIn`, for a cluster on other machines. A folder that replaces the server's backup is on that machine. */
+/**
+ * Like `imagesIn`, for a cluster on other machines. If such a machine writes its images to a folder and not
+ * to the server's backup, they are on that machine.
+ */
 export function remoteImagesIn(
   { id, completed = Infinity, remoteImages = [] }: KnownBackup,
   cluster: ClusterRecord,
@@ -41,7 +46,10 @@ export function remoteImagesIn(
 export const fileName = ({ id, elsewhere }: BackupRecord, machine: string | undefined): string =>
   machine === elsewhere ? id : `${id} on ${machine}`;
 
-/** Returns the files of a backup. `isCopied`: a backup of the server has it too, and keeps it. */
+/**
+ * Returns the files of an HSM backup. If `isCopied` is set, a server backup has a copy, which outlasts a
+ * deletion.
+ */
 export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied: boolean, hostOf: HostOf) {
   const { state, deletion, content, elsewhere } = backup;
   const isHere = elsewhere === undefined && (state !== 'DELETED' || isCopied);

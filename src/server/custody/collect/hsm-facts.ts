@@ -13,7 +13,7 @@ export interface HsmMember {
   readonly isUnlocked: boolean;
   /** Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now. */
   readonly sealOpens?: boolean;
-  /** Set if its owner gave it up, so that no receipt of it will come. */
+  /** Set if its owner abandoned it, so that it will never send a receipt. */
   readonly wasGivenUp?: boolean;
 }
 
@@ -25,7 +25,10 @@ export interface HsmBackup {
   readonly host: string | undefined;
   /** Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode change. */
   readonly sealOpens: boolean;
-  /** Set for an image from another machine, whose seal `sealOpens` then refers to. `host` is as above. */
+  /**
+   * Set for an image from another machine. `sealOpens` then refers to that machine's seal. `host` is
+   * undefined if it is unknown.
+   */
   readonly madeOn?: { readonly host: string | undefined; readonly hasRecoveryKey: boolean };
 }
 
@@ -40,14 +43,19 @@ export interface SavedSecrets {
   readonly removal: string | undefined;
 }
 
-/** Another account that a backup of the cluster was shared with, or that shared the backup which the cluster came from. */
+/** Another account that is linked to the cluster by a shared backup, in either direction. */
 export interface HsmSharing {
   /** An account id, or `*` for any account. */
   readonly account: string;
   readonly backupId: string;
   /**
-   * `restored` lasts after the share is withdrawn; `restored earlier` is about a backup without the material. A
-   * `source` had the material; a `founder` had only earlier keys.
+   * The account's relation to the backup:
+   *
+   * - `may restore`: the backup is shared with it now.
+   * - `restored`: it restored a backup with the material. Withdrawing the share does not end this.
+   * - `restored earlier`: it restored a backup without the material.
+   * - `source`: it shared the backup that this cluster came from, and had the material.
+   * - `founder`: it shared that backup, but had only earlier keys.
    */
   readonly role: 'may restore' | 'restored' | 'restored earlier' | 'source' | 'founder';
 }
@@ -59,9 +67,9 @@ export interface ClaimedMachine {
   /** The caller's ARN, and the time in milliseconds since the epoch. */
   readonly by: string;
   readonly time: number;
-  /** Who the account says rents it out. Absent if that is not declared. */
+  /** The company that rents the machine out, as the account declared it. Absent if it is not declared. */
   readonly provider?: MachineProvider | undefined;
-  /** What it has declared before, or for the machine's other addresses. */
+  /** The providers that the account declared earlier, or for other addresses of the machine. */
   readonly formerProviders?: readonly MachineProvider[];
 }
 
@@ -77,7 +85,7 @@ export interface HsmCluster {
   readonly isOnOwnMachine?: boolean;
   /** Whether the HSMs still authenticate with the cluster key that their host could read before activation. */
   readonly hasFirstKey?: boolean;
-  /** Those of the whole family, because it shares its past. */
+  /** The claimed machines of all clusters of the family, because they share their history. */
   readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
@@ -99,7 +107,10 @@ export interface HsmCluster {
     | undefined;
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
-  /** Whether an HSM of the same cluster family was removed before it reported its exports, or a limit kept them unrecorded. */
+  /**
+   * Whether exports may be missing from the record. That happens if an HSM of the family was removed before
+   * it reported them, or if a limit stopped the recording.
+   */
   readonly mayHaveUnknownExports?: boolean;
   /** Undefined when no custom key store uses the key through this cluster. */
   readonly store:

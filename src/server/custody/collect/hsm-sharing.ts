@@ -1,16 +1,20 @@
-/** Which HSM backups may have a material, and which other accounts they were shared with. */
+/** Finds the HSM backups that may have a material, and the other accounts that they were shared with. */
 import type { BackupRecord, ClusterRecord } from '../../services/cloudhsm/index.ts';
 import type { HsmMaterialName, HsmSharing } from './hsm-facts.ts';
 
-/** A backup's file is written after its row, much later if no HSM is active. */
+/**
+ * Whether a backup may have the material. Its file is written after its row, and much later if no HSM is
+ * active, so the time of completion decides.
+ */
 export const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 &&
   (content?.completed ?? created) >= made &&
   (erased === undefined || created <= erased);
 
 /**
- * `holders` are the clusters that may have the material. Uses only rows of the cluster's own account, because a tenant's
- * view has no others.
+ * Returns the accounts that are linked to the family by shared backups. `holders` are the clusters that may
+ * have the material. It uses only the rows of the cluster's own account, because a tenant's view has no
+ * others.
  */
 export function sharingOf(
   { family, account }: ClusterRecord,

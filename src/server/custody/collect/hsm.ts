@@ -1,13 +1,20 @@
 /**
- * Facts about the HSM clusters that hold a material. Storage keys and backups are encrypted under the unlock code,
- * which the tenant's administrator created at activation. In unattended mode, the host's seal opens them too.
+ * Produces the facts about one key material in one HSM cluster. clusters.ts reads the cluster's state, and
+ * this file translates it for the rules.
+ *
+ * "The key is in an HSM" does not mean that it is safe. Lockholm's HSMs are software, so root on their
+ * machine can read their memory, and their files and backups contain the key too. Each such copy must become
+ * a fact, or the report would give a false "No".
+ *
+ * On disk, the material is encrypted under the cluster's storage key. That key is encrypted under the unlock
+ * code, which the tenant's administrator created at activation. In unattended mode, the seal of the host
+ * opens it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds the cluster's
+ * users, its device, any saved secrets, and the parties that had access in the past.
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
-import type { Doubt } from '../../../custody/doubts.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../custody/facts.ts';
 import {
-  ANYBODY,
   administratorName,
   deviceName,
   devicePinName,
@@ -27,10 +34,11 @@ import {
   unlockName,
 } from '../../../custody/names.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
-import type { HsmBackup, HsmCluster, HsmMember, HsmSharing, SavedSecrets } from './hsm-facts.ts';
+import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import { buildFacts, type People } from './people.ts';
+import { type OtherAccounts, sharingFacts } from './shared-backup-facts.ts';
 import type { Machine } from './sources.ts';
 import { claimFacts, supposedPastHosting } from './tenant-machines.ts';
 import { KEPT_COPY } from './thief.ts';
@@ -58,11 +66,8 @@ interface HsmContext {
   readonly people: People;
   readonly machine: Machine;
   readonly tenant: string;
-  /** Finds the party of another account: see callers.ts. */
-  readonly callers: {
-    doubtFacts(origin: string, doubt: Doubt): readonly Fact[];
-    holderFacts(origin: string, secret: string): readonly FactWithoutBasis[];
-  };
+  /** Describes the other accounts that backups were shared with. */
+  readonly callers: OtherAccounts;
 }
 
 /** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
@@ -86,7 +91,8 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
-    // A claim counts only if it is older than the family's HSMs on that machine, so it covers all of their past.
+    // A claim is valid only if it is older than the family's HSMs on that machine. So it applies to every
+    // past access period too.
     accessPeriods: given.accessPeriods.map((period) => ({
       ...period,
       people: period.people.with([...past, ...hosting]),
@@ -111,8 +117,8 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
         })
       : []),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
-    ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
-    ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context, holding, sharing)),
+    ...cluster.backups.flatMap((backup) => backupFacts(context, holding, backup)),
+    ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context.callers, holding.material, sharing)),
     ...deviceFacts(context, holding),
     ...openedFacts(context, holding),
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
@@ -123,8 +129,9 @@ const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMa
   hsmUsers(people, tenant, cluster.id, key.name === undefined || cluster.extractable);
 
 /**
- * A token in software claims the same as one in hardware, so a device is treated as files on the machine of the HSMs,
- * encrypted under a PIN that can be guessed unless it is declared strong. The PIN bypasses the HSMs and their users.
+ * The server cannot distinguish a software token from a hardware device. So it treats every device as files
+ * on the machine of the HSMs, encrypted under the PIN. The PIN counts as guessable unless it is declared
+ * strong. A party with the PIN needs neither the HSMs nor their users.
  */
 function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMaterial): readonly Fact[] {
   if (cluster.device === undefined || cluster.device.isErased) return [];
@@ -140,45 +147,13 @@ function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMate
       { fact: 'stored', secret: material.id, place, under: secret },
       { fact: 'passphrase', secret },
     ),
-    ...readers(context, place, isHere, administrators),
+    ...readerFacts(context, place, isHere, administrators),
     ...withBasis(
       assumed('whoever set up the device or entered its PIN still knows it'),
       ...[...administrators, ...partiesAtDevice(context, host)].map(
         (party): FactWithoutBasis => ({ fact: 'keeper', party, secret }),
       ),
     ),
-  ];
-}
-
-/**
- * The server cannot know which secrets accompany a shared backup. Once two accounts have the keys, neither's report
- * follows what the other does with them, so no answer is a certain no.
- */
-function sharingFacts(
-  { callers }: HsmContext,
-  { material }: ClusterWithMaterial,
-  { account, backupId, role }: HsmSharing,
-): readonly Fact[] {
-  const origin = account === '*' ? ANYBODY : account;
-  const settle = 'Encrypt the data again under a key in a new cluster whose backups you do not share.';
-  if (role !== 'source' && role !== 'restored') {
-    const because = {
-      founder: `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`,
-      'may restore': `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`,
-      'restored earlier': `restored the HSM backup ${backupId}, and may know the cluster’s key, unlock code and passwords`,
-    }[role];
-    const step = role === 'may restore' ? `Stop sharing the HSM backup ${backupId}.` : settle;
-    return callers.doubtFacts(origin, { because, settle: step });
-  }
-  const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;
-  return [
-    ...withBasis(
-      assumed(
-        `an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`,
-      ),
-      ...callers.holderFacts(origin, material.id),
-    ),
-    ...callers.doubtFacts(ANYBODY, { because, settle }),
   ];
 }
 
@@ -200,7 +175,10 @@ function openedFacts(
   return open.machines.flatMap((names) => exposures(material.id, [period], accessPeriodsAt(names, context)));
 }
 
-/** Removing the files stops only a later thief. Those who run the machine may have copied them. */
+/**
+ * Returns the facts about an unlock code and password that were saved on a machine. Removing the files stops
+ * only a later thief, because the machine's administrators may have copied them.
+ */
 function savedSecretsFacts(
   context: HsmContext,
   { id, members }: HsmCluster,
@@ -219,7 +197,7 @@ function savedSecretsFacts(
       { fact: 'place', place, kind: isThere ? 'secrets' : KEPT_COPY, host },
       ...secrets.map((secret): FactWithoutBasis => ({ fact: 'stored', secret, place, under: CLEAR })),
     ),
-    ...readers(context, place, host === context.machine.host),
+    ...readerFacts(context, place, host === context.machine.host),
     ...withBasis(
       assumed('if the server reaches the HSMs, others can too'),
       ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
@@ -271,16 +249,16 @@ const encryptedCopyFacts = (
   ];
 };
 
-function readers(
+function readerFacts(
   { people }: HsmContext,
   place: string,
   isHere: boolean,
   others: readonly string[] = [],
 ): readonly Fact[] {
-  const near = isHere ? people.serversUser : [];
+  const localReaders = isHere ? people.serversUser : [];
   return withBasis(
     assumed('whoever has the files reads them'),
-    ...[...near, ...others].map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+    ...[...localReaders, ...others].map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
   );
 }
 
@@ -296,7 +274,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
   const users = usersOf(context, holding);
   const by = enforced('the HSM', host);
   // If the server reaches the HSMs on another machine, others can reach them too.
-  const far = isHere ? [] : ['thief-of-disk', 'thief-of-backup'];
+  const remoteThieves = isHere ? [] : ['thief-of-disk', 'thief-of-backup'];
   return [
     ...withBasis(
       recorded('store'),
@@ -307,14 +285,14 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
       ...(isUnattended ? sealFacts : []),
     ),
     ...(isHere ? buildFacts(context.people, context.machine.host, [process]) : []),
-    ...readers(context, place, isHere),
+    ...readerFacts(context, place, isHere),
     ...withBasis(
       by,
       { fact: 'mem', process, secret: storageKeyName(cluster.id) },
       { fact: 'mem', process, secret: material.id },
       { fact: 'live', process, key: key.nameInFacts },
       { fact: 'passes', process, key: key.nameInFacts },
-      ...[...context.people.serversUser, ...users.parties, ...far].map(
+      ...[...context.people.serversUser, ...users.parties, ...remoteThieves].map(
         (party): FactWithoutBasis => ({ fact: 'net', party, process }),
       ),
       ...[...users.credentials, ...kmsUser(cluster)].map(
@@ -331,7 +309,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
   ];
 }
 
-function backupOf(context: HsmContext, holding: ClusterWithMaterial, backup: HsmBackup): readonly Fact[] {
+function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: HsmBackup): readonly Fact[] {
   const place = hsmBackupName(backup.id);
   const until = backup.until === undefined ? {} : { until: toIsoTime(backup.until) };
   const host = hostOf(context, backup.host);
@@ -346,14 +324,15 @@ function backupOf(context: HsmContext, holding: ClusterWithMaterial, backup: Hsm
       : withBasis(recorded('store'), ...encryptedCopyFacts(place, holding, openedBy))),
     ...withBasis(recorded('store'), ...(backup.sealOpens ? sealFacts : [])),
     ...(backup.madeOn?.hasRecoveryKey ? [] : restoreFacts(context, holding)),
-    ...readers(context, place, isHere, ['thief-of-backup']),
+    ...readerFacts(context, place, isHere, ['thief-of-backup']),
   ];
 }
 
 /**
- * An image under a recovery key needs that key as well as the unlock code or the seal. A stored secret is under one key,
- * so the pair is modelled as one secret, which is stored under the unlock code in the file of the recovery key. The
- * machine created that file, and the server cannot know whether it was removed.
+ * Opening such an image takes two secrets: the recovery key, and either the unlock code or the seal. A
+ * `stored` fact can name only one. So the pair is modelled as a single secret, which the file of the recovery
+ * key stores under the unlock code. That file counts as present on the machine that created it, because the
+ * server cannot see whether it was removed.
  */
 function recoveryKeyFacts(
   context: HsmContext,
@@ -363,9 +342,9 @@ function recoveryKeyFacts(
   seal: string | undefined,
 ): readonly Fact[] {
   const [place, secret] = [`recovery-key-file:${host}`, recoveryKeyName(cluster.id, host)];
-  const held = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
+  const protectedSecret = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
   return [
-    ...withBasis(recorded('store'), { fact: 'stored', secret: held, place: image, under: secret }),
+    ...withBasis(recorded('store'), { fact: 'stored', secret: protectedSecret, place: image, under: secret }),
     ...withBasis(
       assumed('the recovery key is still on the machine of the HSMs'),
       { fact: 'place', place, kind: 'hsm', host },
@@ -373,7 +352,7 @@ function recoveryKeyFacts(
         (under): FactWithoutBasis => ({ fact: 'stored', secret, place, under }),
       ),
     ),
-    ...readers(context, place, host === context.machine.host),
+    ...readerFacts(context, place, host === context.machine.host),
   ];
 }
 

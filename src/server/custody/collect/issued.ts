@@ -4,7 +4,10 @@ import { type Delivery, federatedHolder, UNKNOWN_HOLDER } from '../../platform/a
 /** The journal's record of credentials. */
 export class Issued {
   readonly all: readonly Delivery[];
-  /** The journal cannot say who received anything before this time, in ms since the epoch. -1 if it has no gap. */
+  /**
+   * The journal does not record who received credentials before this time, in ms since the epoch. It is -1 if
+   * the journal has no gap.
+   */
   readonly unknownUntil: number;
   readonly #byPrincipal: ReadonlyMap<string, readonly Delivery[]>;
 
@@ -17,7 +20,10 @@ export class Issued {
     );
   }
 
-  /** Returns the delivery's holder, those who had that holder's credentials at the time, and so on. */
+  /**
+   * Returns the delivery's holder, every caller that had this holder's credentials at the time, and so on up
+   * the chain.
+   */
   holdersOf(delivery: Delivery): ReadonlySet<string> {
     return new Set(Array.from(this.#chainOf(delivery), ({ holder }) => holder));
   }

@@ -1,4 +1,12 @@
-/** The keys that protect a subject, with their current and past key material. */
+/**
+ * Reads the history of the keys that protect a subject: each key material, where it came from, and when it
+ * was stored.
+ *
+ * The present row of a key is not enough, because a deleted material may still be in a backup, and a former
+ * administrator may have copied it. So the history is built from the key's lineage, whose records outlive the
+ * key. Keys that are not in KMS, such as S3 roots, SSE-C keys and keys in HSMs, get a history of the same
+ * shape, so that the other collectors can treat all of them alike.
+ */
 
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../../base/ids.ts';
 import {
@@ -55,15 +63,16 @@ export interface MaterialHistory {
   readonly inHsm?: HsmMaterialName;
   /** Whether the material came from outside, so that its earlier holders are unknown. */
   readonly wasOutside?: boolean;
-  /** How a single key of HSMs came to be there. */
+  /** For a single key in HSMs, how it was created or brought in. */
   readonly hsmOrigin?: ExportedKey['origin'];
   /**
-   * What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. The
-   * material of a key in an external key store counts as the engine's alone: docs/internals/decisions/external-key-stores.md.
+   * The component that holds the material. A `client` sends it with each request (SSE-C), and the server does
+   * not store it. For a key in an external key store, only the engine's material counts:
+   * docs/internals/decisions/external-key-stores.md.
    */
   readonly backend: Exclude<BackendName, 'external'> | 'client' | 'volume';
   /** The material's identifiers in the HSMs that exported it, according to their receipts. */
-  readonly leftHsms: readonly HsmMaterialName[];
+  readonly sourceHsms: readonly HsmMaterialName[];
 }
 
 export interface KeyHistory {
@@ -103,21 +112,21 @@ async function knownLineage(
   rows: Rows,
   name: KeyName,
 ): Promise<ReadonlyMap<string, readonly LineageRecord[]>> {
-  const recognised = async (record: LineageRecord): Promise<LineageRecord> => {
+  const traceImport = async (record: LineageRecord): Promise<LineageRecord> => {
     const { arrival } = record;
     if (arrival === undefined || arrival.from !== undefined) return record;
-    const left = await findExport(rows, arrival.wrappedHash);
-    const isProof = left?.origin === 'generated' && (left.claimedBy ?? name.account) === name.account;
-    return isProof ? { ...record, arrival: { ...arrival, from: left } } : record;
+    const source = await findExport(rows, arrival.wrappedHash);
+    const isProof = source?.origin === 'generated' && (source.claimedBy ?? name.account) === name.account;
+    return isProof ? { ...record, arrival: { ...arrival, from: source } } : record;
   };
   const all = [...(await lineageOf(rows, name))].map(
-    async ([id, records]) => [id, await Promise.all(records.map(recognised))] as const,
+    async ([id, records]) => [id, await Promise.all(records.map(traceImport))] as const,
   );
-  return new Map((await Promise.all(all)).map(([id, records]) => [id, withoutOutside(records)]));
+  return new Map((await Promise.all(all)).map(([id, records]) => [id, withTracedHolders(records)]));
 }
 
-/** If all arrivals of a material are recognised, its earlier holders are known. */
-function withoutOutside(records: readonly LineageRecord[]): readonly LineageRecord[] {
+/** If every import of a material is traced to an HSM, replaces its outside holders with those HSMs. */
+function withTracedHolders(records: readonly LineageRecord[]): readonly LineageRecord[] {
   const arrivals = records.flatMap(({ arrival }) => arrival ?? []);
   if (arrivals.length === 0 || arrivals.some(({ from }) => from === undefined)) return records;
   const hsms = new Set(arrivals.map(({ from }) => `hsm:${from?.clusterId}` as const));
@@ -134,35 +143,35 @@ function materialOf(
   { account, region }: KeyName,
   record: KeyRecord | undefined,
 ): MaterialHistory {
-  const made = lineage.find(({ hsmLineage }) => hsmLineage !== undefined);
-  if (made?.hsmLineage === undefined)
+  const creation = lineage.find(({ hsmLineage }) => hsmLineage !== undefined);
+  if (creation?.hsmLineage === undefined)
     return {
       id,
       lineage,
       backend: 'engine',
       storagePeriods: storagePeriodsOf(lineage),
-      leftHsms: leftHsms(lineage, { account, region }),
+      sourceHsms: sourceHsms(lineage, { account, region }),
     };
-  const gone = lineage.find(
+  const destruction = lineage.find(
     ({ event, holders }) => event === 'destroyed' && clusterIn(holders) === undefined,
   );
   const inHsm = {
     account,
     region,
-    lineage: made.hsmLineage,
-    clusterId: clusterIn(made.holders) ?? '',
+    lineage: creation.hsmLineage,
+    clusterId: clusterIn(creation.holders) ?? '',
     storeId: record?.inStore?.id,
-    made: made.time,
-    erased: gone?.time,
+    made: creation.time,
+    erased: destruction?.time,
   };
-  return { id, lineage, storagePeriods: [], backend: 'hsm', inHsm, leftHsms: [] };
+  return { id, lineage, storagePeriods: [], backend: 'hsm', inHsm, sourceHsms: [] };
 }
 
 const clusterIn = (holders: readonly Holder[]): string | undefined =>
   holders.find(({ place }) => place.startsWith('hsm:'))?.place.slice('hsm:'.length);
 
 /** Returns the HSM origins of imported material, according to the receipts. */
-const leftHsms = (lineage: readonly LineageRecord[], place: AccountRegion): readonly HsmMaterialName[] =>
+const sourceHsms = (lineage: readonly LineageRecord[], place: AccountRegion): readonly HsmMaterialName[] =>
   lineage.flatMap(({ arrival }) =>
     arrival?.from === undefined
       ? []
@@ -179,7 +188,7 @@ const leftHsms = (lineage: readonly LineageRecord[], place: AccountRegion): read
         ],
   );
 
-const begins = new Set<LineageRecord['event']>(['made', 'replicated', 'imported']);
+const startEvents = new Set<LineageRecord['event']>(['made', 'replicated', 'imported']);
 
 /** Derives the storage periods from a lineage. Reimporting material that is present does not start a new period. */
 function storagePeriodsOf(lineage: readonly LineageRecord[]): readonly StoragePeriod[] {
@@ -187,8 +196,9 @@ function storagePeriodsOf(lineage: readonly LineageRecord[]): readonly StoragePe
   for (const { event, time, eventId: entry } of lineage) {
     const last = storagePeriods.at(-1);
     const isOpen = last !== undefined && last.end === undefined;
-    if (begins.has(event) && !isOpen) storagePeriods.push({ begin: { time, entry } });
-    else if (!begins.has(event) && isOpen) storagePeriods.splice(-1, 1, { ...last, end: { time, entry } });
+    if (startEvents.has(event) && !isOpen) storagePeriods.push({ begin: { time, entry } });
+    else if (!startEvents.has(event) && isOpen)
+      storagePeriods.splice(-1, 1, { ...last, end: { time, entry } });
   }
   return storagePeriods;
 }
@@ -205,7 +215,7 @@ export function customerKeyHistory(bucket: string, account: AccountId): KeyHisto
     id: customerKeysName(bucket),
     lineage: [],
     storagePeriods: [],
-    leftHsms: [],
+    sourceHsms: [],
     wasOutside: true,
     backend: 'client',
   };
@@ -220,7 +230,7 @@ export async function s3RootHistory(rows: Rows, account: AccountId): Promise<Key
     id: s3RootName(account),
     backend: 'engine',
     lineage: [],
-    leftHsms: [],
+    sourceHsms: [],
     storagePeriods: [{ begin: { time: row.value.created, entry: 'CreateS3Root' } }],
   };
   return { nameInFacts: sseS3Name(account), account, materials: [material] };
@@ -243,7 +253,7 @@ export function clusterKeysHistory({ id, account, region, family, created }: Clu
   const material: MaterialHistory = {
     id: clusterKeysName(id),
     lineage: [],
-    leftHsms: [],
+    sourceHsms: [],
     storagePeriods: [],
     backend: 'hsm',
     inHsm,
@@ -252,21 +262,21 @@ export function clusterKeysHistory({ id, account, region, family, created }: Clu
 }
 
 /** Returns the history of a single key that was exported from a cluster or imported into it. */
-export function hsmKeyHistory(cluster: ClusterRecord, { origin, ...left }: ExportedKey): KeyHistory {
+export function hsmKeyHistory(cluster: ClusterRecord, { origin, ...record }: ExportedKey): KeyHistory {
   const { account, materials } = clusterKeysHistory(cluster);
-  const inHsm = { ...materials[0]?.inHsm, lineage: left.lineage } as HsmMaterialName;
+  const inHsm = { ...materials[0]?.inHsm, lineage: record.lineage } as HsmMaterialName;
   const wasOutside = origin !== 'generated';
   const material: MaterialHistory = {
-    id: hsmKeyName(left.lineage),
+    id: hsmKeyName(record.lineage),
     lineage: [],
-    leftHsms: [],
+    sourceHsms: [],
     storagePeriods: [],
     backend: 'hsm',
     inHsm,
     wasOutside,
     hsmOrigin: origin,
   };
-  return { nameInFacts: hsmKeySubject(cluster.id, left), account, materials: [material] };
+  return { nameInFacts: hsmKeySubject(cluster.id, record), account, materials: [material] };
 }
 
 /** Returns the subject name of an HSM key, such as `cluster-abc/0x0123456789abcdef`. */

@@ -72,8 +72,9 @@ function folders(people: People, { host, seal }: Machine): readonly Fact[] {
 }
 
 /**
- * The server cannot tell a TPM from a service elsewhere, so that takes a declaration. It names no slot, so it counts
- * only while a single slot opens without people: a second one could be a TPM.
+ * Whether the seal opens only with the help of another machine. The server cannot distinguish a local TPM
+ * from a remote service, so this must be declared. The declaration names no slot. It therefore counts only
+ * while exactly one slot opens without people, because a second one could be a TPM.
  */
 const needsAnotherMachine = (
   { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
@@ -85,7 +86,9 @@ const needsAnotherMachine = (
   earlierSealSteps === undefined &&
   people.each('remote').some(({ secret }) => secret === SEAL);
 
-/** They count as one party of the operator, whoever else is declared to keep the seal. */
+/**
+ * Models all holders of the seal's slots as one party of the operator, in addition to any declared keepers.
+ */
 export const slotHolderFacts = (): readonly Fact[] =>
   withBasis(
     assumed(

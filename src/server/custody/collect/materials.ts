@@ -27,7 +27,7 @@ export interface MaterialContext {
   /** Whether an HSM may have exported the material without reporting it. */
   readonly mayHaveUnknownExports: (material: MaterialHistory) => boolean;
   /** Returns an export that no key of this server imported. Whoever has its unwrapping key has the material. */
-  readonly escaped: (material: MaterialHistory) => Export | undefined;
+  readonly findUntracedExport: (material: MaterialHistory) => Export | undefined;
 }
 
 const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFacts>> = {
@@ -53,22 +53,25 @@ export const materialFacts = (context: MaterialContext, key: KeyHistory): readon
 
 /** Returns the material's origin. A single untraced import or export makes it `outside`. */
 function originFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
-  const { knowsHsm, mayHaveUnknownExports, escaped } = context;
-  const came = (from: FactOf<'came'>['from'], entry?: string): readonly Fact[] =>
+  const { knowsHsm, mayHaveUnknownExports, findUntracedExport } = context;
+  const originFact = (from: FactOf<'came'>['from'], entry?: string): readonly Fact[] =>
     withBasis(recorded('lineage', entry), { fact: 'came', material: material.id, from });
-  const left = escaped(material);
-  if (left !== undefined) return came('outside', `export/${left.wrappedHash}`);
-  if (mayHaveUnknownExports(material)) return came('outside');
-  const imported = (entry?: string) => [...came('outside', entry), ...importerFacts(context, key, material)];
+  const untracedExport = findUntracedExport(material);
+  if (untracedExport !== undefined) return originFact('outside', `export/${untracedExport.wrappedHash}`);
+  if (mayHaveUnknownExports(material)) return originFact('outside');
+  const imported = (entry?: string) => [
+    ...originFact('outside', entry),
+    ...importerFacts(context, key, material),
+  ];
   if (material.hsmOrigin === 'imported' || material.hsmOrigin === 'unwrapped') return imported();
-  if (key.name === undefined) return came(material.wasOutside ? 'outside' : 'inside');
+  if (key.name === undefined) return originFact(material.wasOutside ? 'outside' : 'inside');
   const arrivals = material.lineage.filter(({ event }) => event === 'imported');
   const unknown = arrivals.find((arrival) => !isReceipted(arrival, knowsHsm));
   if (unknown !== undefined) return imported(unknown.eventId);
   const [first] = arrivals;
-  if (first !== undefined) return came('receipt', first.eventId);
-  const made = material.lineage.find(({ event }) => event === 'made' || event === 'replicated');
-  return made === undefined ? came('outside') : came('inside', made.eventId);
+  if (first !== undefined) return originFact('receipt', first.eventId);
+  const creation = material.lineage.find(({ event }) => event === 'made' || event === 'replicated');
+  return creation === undefined ? originFact('outside') : originFact('inside', creation.eventId);
 }
 
 const IMPORTER_ONLY = 'only whoever imported the key has its original';
@@ -78,8 +81,9 @@ export const isImportersOnly = ({ basis }: Fact): boolean =>
   basis.basis === 'assumed' && basis.because === IMPORTER_ONLY;
 
 /**
- * No record can show who else has seen an original. "Not known" for everybody would hide every other difference, so the
- * answers assume the purpose of an import, and say so (report/caveats.ts). A declared holder replaces the assumption.
+ * Assumes that only the importer has the original of an imported key, unless a holder is declared. No record
+ * can prove that. But without the assumption, every answer about the key would be "Not known", which would
+ * hide all other differences. report/caveats.ts states the assumption in the answers.
  */
 const importerFacts = (
   { people, tenantOf }: MaterialContext,
@@ -99,7 +103,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   const last = storagePeriods.at(-1);
   if (last === undefined) return [];
   const stored = storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id });
-  const noMessage = enforced('the engine, which never returns material in clear', machine.host);
+  const neverExported = enforced('the engine, which never returns material in clear', machine.host);
   const extractable = (process: string): FactWithoutBasis => ({
     fact: 'extractable',
     process,
@@ -108,7 +112,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   });
   return [
     ...withBasis(recorded('store', last.begin.entry), ...stored),
-    ...withBasis(noMessage, extractable(FRONT), extractable(ENGINE)),
+    ...withBasis(neverExported, extractable(FRONT), extractable(ENGINE)),
     ...exposures(id, storagePeriods, context.accessPeriods),
     ...(last.end === undefined ? inMemory(machine, key, id) : destructionFacts(context, id, last.end.entry)),
   ];

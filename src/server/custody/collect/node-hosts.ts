@@ -19,7 +19,7 @@ interface HostRow extends NodeHost {
   readonly since: number;
 }
 
-/** The id is a hash of the other members than `since`. */
+/** The id of a row is a hash of all its members except `since`. */
 export const nodeHostTable = defineTable<HostRow>({
   name: 'node-host',
   sinceSchema: 9,

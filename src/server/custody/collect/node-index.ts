@@ -8,8 +8,10 @@ import { isFederatedName } from '../../platform/auth/caller-sets.ts';
 import type { Gate } from './gates.ts';
 import type { GatePolicy, PrincipalNode } from './steps.ts';
 
-/** The nodes whose own policies could allow an action, by how the resource must begin. */
-interface Beginnings {
+/**
+ * The nodes whose own policies could allow an action, by the literal prefix of the resource in the policy.
+ */
+interface ResourcePrefixes {
   readonly nodes: ReadonlyMap<string, readonly PrincipalNode[]>;
   readonly lengths: readonly number[];
 }
@@ -18,7 +20,7 @@ export class NodeIndex {
   readonly #entities: readonly PrincipalNode[];
   readonly #others: readonly PrincipalNode[];
   readonly #byName = new Map<string, PrincipalNode[]>();
-  readonly #byAction = new Map<string, Promise<Beginnings>>();
+  readonly #byAction = new Map<string, Promise<ResourcePrefixes>>();
 
   /** The policies of the nodes MUST be loaded. */
   constructor(nodes: readonly PrincipalNode[]) {
@@ -31,8 +33,9 @@ export class NodeIndex {
   }
 
   /**
-   * Omits the users and roles that no Allow concerns: neither the gate's policy or grants, nor their own policies.
-   * Those with the unique ids in `also` are kept.
+   * Returns the nodes that might pass the gate. A user or role is omitted if no Allow can apply to it,
+   * whether in the gate's policy, in a grant or in its own policies. Those whose unique ids are in `also` are
+   * always kept.
    */
   async candidates(
     gate: Gate,
@@ -58,11 +61,11 @@ export class NodeIndex {
     return found;
   }
 
-  async #index(action: string): Promise<Beginnings> {
+  async #index(action: string): Promise<ResourcePrefixes> {
     const nodes = new Map<string, PrincipalNode[]>();
     for (const node of this.#entities) {
       await yieldIfDue();
-      for (const literal of allowedBeginnings(node.own?.identity ?? [], action))
+      for (const literal of allowedPrefixes(node.own?.identity ?? [], action))
         nodes.getOrInsert(literal, []).push(node);
     }
     return { nodes, lengths: [...new Set(nodes.keys().map(({ length }) => length))] };
@@ -85,8 +88,8 @@ function withoutSession(name: string): string {
   return rest.startsWith('assumed-role/') ? `${kind}:${id}:role/${rest.split('/')[1]}` : name;
 }
 
-/** Returns how the resources begin on which these policies could allow an action. */
-function allowedBeginnings(policies: readonly CompiledPolicy[], action: string): readonly string[] {
+/** Returns the literal prefixes of the resources on which these policies could allow an action. */
+function allowedPrefixes(policies: readonly CompiledPolicy[], action: string): readonly string[] {
   const budget = new StepBudget();
   try {
     return policies

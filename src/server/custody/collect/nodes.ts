@@ -7,15 +7,15 @@ import type { People } from './people.ts';
 import type { KnownBackup, Machine, NodeHost } from './sources.ts';
 
 /**
- * Keeps one of the hosts that have equal users and seals and that no declaration names. They give the same verdicts, and
- * a cluster may have had thousands.
+ * Removes equivalent hosts, because a cluster may have had thousands. Hosts give the same verdicts if they
+ * have the same user and seal, and no declaration names them.
  */
 export function withDistinctNodes(machine: Machine, declared: readonly Declared[]): Machine {
   const { nodes } = machine;
   if (nodes === undefined) return machine;
   const named = new Set(declared.map(({ about }) => about.host));
   const keyOf = ({ host, user, seal }: NodeHost) => JSON.stringify([named.has(host) && host, user, seal]);
-  // The last of equal hosts stays, and this machine is described anyway.
+  // Sort this machine last. The map keeps the last of equivalent hosts, and this one is described anyway.
   const isOwn = ({ host }: NodeHost) => Number(host === machine.host);
   const distinct = (all: readonly NodeHost[]) => [
     ...new Map(all.toSorted((a, b) => isOwn(a) - isOwn(b)).map((each) => [keyOf(each), each])).values(),

@@ -105,7 +105,7 @@ async function resolveHistory(
     const bucket = key.bucket === '' ? undefined : await getBucket(rows, key.bucket);
     const servedBy = key.remains && last === undefined ? bucket : undefined;
     earlier.push({ under, lastStored: last, isRewrapped: key.isRewrapped, servedBy });
-    // A bucket that is younger than the entry only has the same name.
+    // If the bucket was created after the entry, it is another bucket with the same name.
     const created = bucket && bucket.value.created <= key.time ? bucket.value.created : 0;
     if (key.remains || key.bucket !== '')
       earlierBuckets.push({ name: under && key.bucket, created, isVisible: bucket !== undefined });

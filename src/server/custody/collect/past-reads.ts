@@ -51,6 +51,6 @@ async function findDeniedReaders(
   );
   if (readers.size === 0) return [];
   const paths = await reach.originsOf([await loadGate()]);
-  // After a concurrent change, the graph and the reads may be of different permissions.
+  // If permissions changed after the graph was read, a mismatch proves nothing.
   return (await permissionsChangedAt()) < reach.openedAt ? [...readers.difference(paths)] : [];
 }

@@ -21,7 +21,9 @@ import type { Machine } from './sources.ts';
 
 /** The roles that every server has. Their placeholders belong to the operator. */
 export const SERVER_ROLES: readonly PartyKind[] = ['staff', 'service-account', 'root', 'keeper', 'build'];
-/** In a tenant's report, this begins the name of a party that stands for those that the tenant may not see. */
+/**
+ * The prefix of a placeholder in a tenant's report. It stands for the parties that the tenant may not see.
+ */
 export const UNNAMED = 'an unnamed ';
 
 /** Looks up parties in the declared facts. */
@@ -75,7 +77,10 @@ export class People {
     return [...declared.map(({ party }) => party), ...SERVER_ROLES.filter((kind) => !this.isDeclared(kind))];
   }
 
-  /** A role's placeholder stays the operator's after the role gets a name: it stands for the people of the time before. */
+  /**
+   * A role's placeholder counts even after the role is declared by name, because it stands for the people who
+   * had the role before.
+   */
   worksForOperator = (party: string): boolean =>
     this.operators.includes(party) || (SERVER_ROLES.some((role) => role === party) && !this.owner(party));
 
@@ -97,7 +102,11 @@ export class People {
   owner = (party: string): string | undefined =>
     this.each('party').find((known) => known.party === party)?.owner;
 
-  /** Returns the tenant that has the account's id or name, else the only one if no other account has its name, else a placeholder. */
+  /**
+   * Returns the party that owns an account. That is the tenant declared under the account's id or name.
+   * Failing that, it is the only declared tenant, unless that one is named after another account. Otherwise
+   * it is a placeholder.
+   */
   tenantOf(account: string, accountName: string): string {
     const tenants = this.each('party').filter(({ kind, owner }) => kind === 'tenant' && owner === TENANT);
     const named = tenants.find(({ party }) => accountAliases(account, accountName).includes(party));

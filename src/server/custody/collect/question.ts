@@ -1,4 +1,4 @@
-/** A question to the collector has a subject, and the known facts about its keys and its history. */
+/** The input of the collector: a subject, with its keys and their history. */
 
 import type { Subject } from '../../../custody/judge.ts';
 import type { Disk } from '../../services/ec2/index.ts';
@@ -16,7 +16,10 @@ export interface Question {
   /** The other materials that its objects were under before. */
   readonly earlier?: readonly EarlierMaterial[];
   readonly earlierBuckets?: readonly EarlierBucket[];
-  /** For a bucket or object, no content of it existed before this time, in milliseconds since the epoch. */
+  /**
+   * The earliest time at which content of the bucket or object can have existed, in milliseconds since the
+   * epoch.
+   */
   readonly contentSince?: number;
   /** Set for a bucket that serves nothing, but whose deleted objects are still on the disk or in a backup. */
   readonly isEmptied?: boolean;
@@ -48,7 +51,10 @@ export interface EarlierMaterial {
   readonly lastStored: number | undefined;
   /** Whether an object still has the object key of that time. */
   readonly isRewrapped: boolean;
-  /** The bucket that may still serve the content under it, as an older version or as the source of a copy. */
+  /**
+   * The bucket that may still serve content under this material, as an older version or as the source of a
+   * copy.
+   */
   readonly servedBy?: StoredBucket | undefined;
 }
 

@@ -1,15 +1,24 @@
 /**
- * The graph of principals: anybody, each issuer, account, user and role, and who can act as whom. An account stands for
- * all its present and future principals. See docs/internals/decisions/custody-reach.md.
+ * Finds who can get to a key, bucket or volume through the API (docs/internals/decisions/custody-reach.md).
+ *
+ * Reading the resource's own policy is not enough. An outsider may assume a role, use it to create an access
+ * key for a user, and decrypt as that user. It may also hold a session from a permission that has since been
+ * removed.
+ *
+ * So this file searches a graph. Its nodes are anybody, and each token issuer, account, user and role. The
+ * node of an account stands for all its present and future principals. An edge ("step") means that one node
+ * can act as another, and steps.ts finds it by evaluating the policies. A path is certain if it depends on no
+ * condition and on no change of permissions. Otherwise it is only possible.
+ *
+ * `originsOf` searches forwards from each origin, which is a node that can act without another's credentials.
+ * The nodes that an origin can become are cached for all subjects. `whoCan` searches backwards from one
+ * resource. If an account has too many roles to search, the remaining steps count as possible, or a tenant's
+ * question is refused. They never count as impossible.
  */
 
 import { type AccountId, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
-import { toIsoTime } from '../../../custody/basis.ts';
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
-import { federatedHolder, ISSUED } from '../../platform/audit/views/deliveries.ts';
-import { accessKeyTable } from '../../platform/auth/access-keys.ts';
-import { listAccounts } from '../../platform/auth/accounts.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -19,28 +28,19 @@ import {
   permissionsOf,
   tokenBearers,
 } from '../../platform/auth/caller-sets.ts';
-import {
-  entityTable,
-  idPrefixes,
-  type OidcProvider,
-  type Role,
-  type User,
-} from '../../platform/auth/directory/entity.ts';
-import { CallerPermissions } from '../../platform/auth/permissions.ts';
-import { scanAll } from '../../platform/database/scan-all.ts';
-import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
+import { type AccessStep, type Cuts, isCut } from './access-path.ts';
 import { SubjectError } from './found-subject.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
-import { Issued, originOf } from './issued.ts';
+import type { Issued } from './issued.ts';
 import { NodeIndex } from './node-index.ts';
+import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';
 import { MAX_STEPS, SearchBudget, unexaminedStep } from './search-budget.ts';
-import type { Sources } from './sources.ts';
 import { type PrincipalNode, Steps } from './steps.ts';
 
 export type Path = readonly AccessStep[];
 export const isCertain = (path: Path): boolean => path.every((step) => step.isCertain);
 
-/** A certain path is better than a possible one, and then a short one than a long one. */
+/** A certain path is better than a possible one. Among equally certain paths, the shorter is better. */
 const isBetter = (path: Path, than: Path | undefined): boolean =>
   than === undefined || (isCertain(path) === isCertain(than) ? path.length < than.length : isCertain(path));
 
@@ -52,21 +52,6 @@ const mayImprove = (path: Path, known: Path | undefined): boolean =>
 const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
 const LOADS_AT_ONCE = 20;
-
-type GraphSources = Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
-
-/** What the graph is built from. */
-interface Snapshot {
-  readonly openedAt: number;
-  readonly viewer: AccountId | undefined;
-  readonly accounts: readonly AccountId[];
-  readonly entities: ReadonlyMap<string, User | Role>;
-  readonly providers: readonly OidcProvider[];
-  readonly issued: Issued;
-  /** Credentials that are still valid: by the id of the node whose they are, then of a node that holds them. */
-  readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
-  readonly permissions: CallerPermissions;
-}
 
 /** The nodes that an origin can act as. */
 interface Closure {
@@ -84,7 +69,7 @@ export class Reach {
   /** The nodes that another can become, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
-  /** How many accounts were added for the gates of each account and kind. */
+  /** Counts the accounts that gates have added to the graph, by the owner and the kind of the gate. */
   readonly #mentioned = new Map<string, number>();
   readonly #maxSteps: number;
   readonly #budget: SearchBudget;
@@ -92,7 +77,7 @@ export class Reach {
 
   private constructor(snapshot: Snapshot, cuts: Cuts, maxSteps: number) {
     this.#maxSteps = maxSteps;
-    // A tenant's question is refused instead, by `#reserve`.
+    // A tenant's search has no budget, because `#reserve` refuses its question if it grows too large.
     this.#budget = new SearchBudget(snapshot.viewer === undefined ? maxSteps : Infinity);
     this.#snapshot = snapshot;
     this.#cuts = cuts;
@@ -151,7 +136,7 @@ export class Reach {
     return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts, this.#maxSteps);
   }
 
-  /** When the first row was read, in ms since the epoch. */
+  /** The time at which the graph began to read rows, in ms since the epoch. */
   get openedAt(): number {
     return this.#snapshot.openedAt;
   }
@@ -214,7 +199,10 @@ export class Reach {
     return found;
   }
 
-  /** Searches forwards, once for all subjects. An account's own users and roles are omitted, because it stands for them. */
+  /**
+   * Returns the nodes that an origin can act as. The result is the same for all subjects. If the origin is an
+   * account, its own users and roles are omitted, because it already stands for them.
+   */
   async #closure(origin: PrincipalNode): Promise<Closure> {
     const paths = new Map<PrincipalNode, Path>([[origin, []]]);
     const frontier = new Set([origin]);
@@ -343,53 +331,3 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
   [...new Set([account, ...(policy.match(/[0-9]{12}/g) ?? []), ...(grants?.keys() ?? [])])]
     .flatMap((id) => parseAccountId(id) ?? [])
     .slice(0, MAX_MENTIONED);
-
-async function readSnapshot({
-  rows,
-  now,
-  deliveries,
-  viewer,
-  sessionKeysSince,
-}: GraphSources): Promise<Snapshot> {
-  const openedAt = now();
-  const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
-    Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
-  const [accounts, users, roles, providers] = await Promise.all([
-    listAccounts(rows),
-    all('user'),
-    all('role'),
-    all('oidc-provider'),
-  ]);
-  // Read the journal last, so that a trust that was removed in the meantime leaves its sessions.
-  const issued = new Issued(await deliveries(ISSUED));
-  const oldestSessionKey = sessionKeysSince();
-  const held = new Map<string, Map<string, Permit[]>>();
-  const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
-  for (const delivery of issued.all) {
-    const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
-    if (sessionKeyCreated < oldestSessionKey) continue;
-    const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
-    if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
-    // A federated user's session counts as one of the user that created it.
-    const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
-    const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
-    await yieldIfDue();
-    const permit: Permit =
-      last >= Number.MAX_SAFE_INTEGER
-        ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
-        : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
-    for (const holder of issued.holdersOf(delivery))
-      for (const id of [idOf(holder), originOf(holder)])
-        held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
-  }
-  return {
-    openedAt,
-    viewer,
-    accounts: accounts.map(({ id }) => id),
-    entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
-    providers,
-    issued,
-    held,
-    permissions: new CallerPermissions(rows),
-  };
-}

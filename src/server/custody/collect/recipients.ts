@@ -39,13 +39,14 @@ export async function findRecipients(
   const pools = disk ? [disk, ...disk.earlier] : [];
   const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
   const unknownUntil = lastGap(parts, new Set([...keys.map(({ account }) => account), ...others]));
-  // What a service decrypts for a caller is on record for the bucket or pool that it came from, and reaches no other.
+  // A decryption by a service is also recorded for its bucket or pool, and concerns no other. So a subject
+  // with its own record skips it here.
   const hasOwnRecord = bucketKeys.length > 0 || disk !== undefined;
   const origins = new Set<string>();
   for (const { topic, since: created } of places) {
     if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
     for (const whole of await sources.deliveries(topic)) {
-      // A new data key opens nothing that the server has stored, so there only reads count.
+      // A new data key opens nothing that is already stored. So for stored data, only reads count.
       const onlyReads = 'object' in question.subject && whole.holder !== UNKNOWN_HOLDER;
       const last = onlyReads ? whole.lastRead || -1 : whole.last;
       const delivery = { ...whole, first: Math.max(whole.first, created), last };
@@ -101,7 +102,10 @@ export async function findRecipients(
   ];
 }
 
-/** Returns the origins that have had the keys used through a proxy, or its credentials. */
+/**
+ * Returns the origins that have used the keys through an XKS proxy, and those that created a proxy's
+ * credentials.
+ */
 async function proxyHolders(
   parts: RecipientParts,
   { subject, caller }: Question,
@@ -122,7 +126,10 @@ async function proxyHolders(
   return { provider: [...provider], creators: [...creators] };
 }
 
-/** Returns the last time at which the journal cannot say who acted as one of these accounts, or -1. */
+/**
+ * Returns the end of the last period for which the journal does not record who acted as one of these
+ * accounts. Returns -1 if there is no such period.
+ */
 function lastGap(parts: RecipientParts, accounts: ReadonlySet<string>): number {
   const { reach, backups, credentials } = parts;
   const gap = reach.issued.unknownUntil;

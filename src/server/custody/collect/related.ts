@@ -19,7 +19,7 @@ export interface RelatedPlace {
   readonly kind: 'key' | 'bucket' | 'pool';
   /** Its topic in the deliveries: an ARN, or a result of `poolTopic`. */
   readonly topic: string;
-  /** What happened there before this time, in milliseconds since the epoch, cannot have reached the subject's data. */
+  /** Events there before this time, in milliseconds since the epoch, cannot concern the subject's data. */
   readonly since: number;
   /** A `source` is a bucket that the content has been in. A `twin` has the same material, but other ciphertexts. */
   readonly relation: 'own' | 'source' | 'twin';

@@ -1,4 +1,7 @@
-/** Generates from the inventory where secrets are stored, which process has them, and who once had them. */
+/**
+ * Generates facts from the inventory of secrets: where each is stored, which process has it, and who once had
+ * it.
+ */
 
 import { enforced, recorded, withBasis } from '../../../custody/basis.ts';
 import { type Fact, type FactWithoutBasis, factsOfKind } from '../../../custody/facts.ts';
@@ -21,7 +24,7 @@ import type { Credentials, Machine } from './sources.ts';
 export interface StoredSecret {
   readonly kind: TrackedKind;
   readonly name: string;
-  /** When the database had a value of it that still works. */
+  /** The periods in which the database had a value of the secret that is still valid. */
   readonly periods: readonly StoragePeriod[];
 }
 

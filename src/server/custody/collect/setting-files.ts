@@ -19,8 +19,11 @@ interface Context {
   readonly facts: readonly Fact[];
 }
 
-/** Returns the facts about what a secret gives, and the names of the secrets that its file has in clear. */
-type Gives = (
+/**
+ * Returns the facts about the access that a secret gives, and the names of the secrets that are unencrypted
+ * in its file.
+ */
+type DescribeSecret = (
   context: Context,
   secret: FileSecret,
 ) => {
@@ -28,21 +31,21 @@ type Gives = (
   readonly inFile: readonly string[];
 };
 
-const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<Gives> =>
+const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
   facts.length === 0
     ? { facts, inFile: [] }
     : { facts: [...facts, { fact: 'mem', process: FRONT, secret }], inFile: [secret] };
 
 const opening =
-  (isOpened: (group: BackupGroup) => boolean): Gives =>
+  (isOpened: (group: BackupGroup) => boolean): DescribeSecret =>
   ({ backups }, secret) =>
     credential(
       secret,
       backups.filter(isOpened).map(({ place }) => ({ fact: 'opens', secret, place })),
     );
 
-const gives: Readonly<Record<FileSecret, Gives>> = {
-  // The credentials of the objects' bucket may open that of the backups too. Its own content has no keys.
+const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
+  // The bucket of the objects contains no keys, but its credentials may also open the bucket of the backups.
   'bucket-credentials': opening(({ backups: [first] }) => first?.where === 'bucket'),
   'database-password': opening(({ place }) => place === DATABASE),
   'volume-host-key': ({ machine, keys, facts }, secret) => {
@@ -76,8 +79,8 @@ const gives: Readonly<Record<FileSecret, Gives>> = {
 /** Returns the facts of those secrets that bear on a subject. */
 export function settingFileFacts(context: Context): readonly Fact[] {
   const { people, machine } = context;
-  return (Object.keys(gives) as FileSecret[]).flatMap((name) => {
-    const { facts, inFile } = gives[name](context, name);
+  return (Object.keys(describers) as FileSecret[]).flatMap((name) => {
+    const { facts, inFile } = describers[name](context, name);
     if (inFile.length === 0) return [];
     const place = `settings-file:${name}`;
     return withBasis(

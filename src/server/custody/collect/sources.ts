@@ -1,4 +1,7 @@
-/** Data that collectors read from the running system, bound in `operator/`. Nothing here changes a key. */
+/**
+ * The interface through which the collectors read the running server. `operator/` implements it. Nothing here
+ * changes a key.
+ */
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -29,11 +32,14 @@ export interface Machine {
     readonly inDataFolder: boolean;
     /** The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain file. */
     readonly slots?: readonly string[];
-    /** Whether nothing on the machine opens it without its custodians. */
+    /** Whether the seal needs its custodians, because nothing on the machine opens it. */
     readonly needsQuorum?: boolean;
     /** The present and former slots that a quorum, a device or another service can open. */
     readonly heldSlots?: readonly string[];
-    /** Set if removed slots or other seals on the machine open unattended: the steps that end that. */
+    /**
+     * The steps that remove old seals and slots from the machine. Set only if those can still be opened
+     * unattended.
+     */
     readonly earlierSealSteps?: readonly string[];
     /** When its root key was last replaced, in milliseconds since the epoch. */
     readonly rotated?: number;
@@ -48,7 +54,10 @@ export interface Machine {
   readonly volumeMachines?: readonly string[];
   /** Present if the data is in PostgreSQL, or has been. */
   readonly nodes?: {
-    /** The hosts that have run a node with the present root key, and with any. */
+    /**
+     * `present` has the hosts that have run a node with the current root key. `ever` has all that have run
+     * one.
+     */
     readonly present: readonly NodeHost[];
     readonly ever: readonly NodeHost[];
     /** When the first node started, in milliseconds since the epoch. */
@@ -85,7 +94,11 @@ export interface KnownBackup {
   readonly deleted:
     | { readonly time: number; readonly how: 'removed' | 'declared'; readonly entry: string }
     | undefined;
-  /** `machine` is a folder that the server can open, and `moved` one that is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
+  /**
+   * Where the backup is. `machine` is a folder that the server can open. `moved` is a folder that is no
+   * longer at its original path. `bucket` means that it has been in a bucket, whose provider may keep all of
+   * it.
+   */
   readonly where: 'machine' | 'moved' | 'bucket' | 'database';
 }
 

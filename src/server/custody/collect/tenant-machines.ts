@@ -18,9 +18,13 @@ import type { ClaimedMachine, HsmCluster } from './hsm-facts.ts';
 import type { People } from './people.ts';
 
 /**
- * Returns the machines of these clusters that an account added before they got their HSMs and has not removed since, and
- * that never had an address of the operator. Facts refer to machines by name, so a name counts only if that is true of
- * every machine that has had it.
+ * Returns the machines of these clusters that count as an account's own. All of these must hold:
+ *
+ * - The account added the machine before it got the cluster's HSMs.
+ * - The account has not removed it since.
+ * - It never had an address of the operator.
+ *
+ * Facts refer to machines by name, so a name counts only if every machine that has had it qualifies.
  */
 export async function claimedMachines(
   rows: Rows,
@@ -96,9 +100,10 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
 }
 
 /**
- * Supposes a company for each address at which the cluster has had HSMs, unless a provider is declared for that very
- * address. This covers machines that were emptied, moved or removed, since a removal ends the account's declarations.
- * allegiance.ts does the same for the machines that have HSMs now, and explains when the company is left out.
+ * Assumes a hosting company for each address at which the cluster once had HSMs, unless a provider is
+ * declared for that address. This covers machines that were emptied, moved or removed. (Removing a machine
+ * ends the account's declarations about it.) allegiance.ts does the same for the machines that have HSMs now,
+ * and explains the exception.
  */
 export function supposedPastHosting(
   people: People,

@@ -1,7 +1,8 @@
 /**
- * A thief gets the whole machine: every file that the server can open, on any disk. A TPM or a token that opens
- * unattended goes with it. So no collector asks which disk a file is on. It says on which machine a place is, and the
- * rule below does the rest. The same thief takes the machines of HSMs and volumes.
+ * Models the thief, who takes a whole machine: every file that the server can open, on any disk, and any TPM
+ * or token that opens unattended. So collectors record only the machine that a place is on, and never the
+ * disk. `stolenPlaceFacts` then gives the thief all such places. The same thief takes the machines of HSMs
+ * and volumes.
  */
 
 import { assumed, withBasis } from '../../../custody/basis.ts';
@@ -9,7 +10,10 @@ import { type Fact, factsOfKind } from '../../../custody/facts.ts';
 
 export const THIEF = 'thief-of-disk';
 
-/** The kinds of place that those who run a machine can read, although they are not in it. */
+/**
+ * A machine's administrators can read places of these two kinds, but a thief cannot, because they are not in
+ * the machine.
+ */
 export const KEPT_COPY = 'kept copy';
 export const REMOTE_SERVICE = 'remote service';
 

@@ -8,8 +8,9 @@ import type { KeyHistory } from './key-history.ts';
 import { buildFacts, type People } from './people.ts';
 
 /**
- * Returns what such a machine has. `keys` protect the content, which passes through it in clear whenever it is read.
- * `own` are the keys that it holds now, which stand for attached and for unencrypted content.
+ * Returns the facts about one such machine. `keys` protect the content, which passes through the machine
+ * unencrypted whenever it is read. `own` are the pseudo-keys of attached volumes and of unencrypted content,
+ * which the machine holds now.
  */
 export function volumeMachineFacts(
   { people, accessPeriods }: { readonly people: People; readonly accessPeriods: readonly AccessPeriod[] },

@@ -1,6 +1,6 @@
 /**
- * The provider that calls an XKS proxy. It never has the key, and opens only ciphertexts of the proxy. So it bears on a
- * key, but not on the objects and volumes under that key.
+ * Describes the provider that calls an XKS proxy. It never has the key, and can decrypt only the proxy's own
+ * ciphertexts. So it affects the answers about a key, but not those about objects and volumes under that key.
  */
 
 import { keyArn } from '../../../base/ids.ts';
@@ -42,7 +42,10 @@ export class XksProxies {
     return this.#all.some((proxy) => proxy.account === account);
   }
 
-  /** Returns how each proxy can have the key decrypt now, certain ways first. A provider cannot enable a key. */
+  /**
+   * Returns a step for each proxy that can decrypt with the key now, with certain steps first. A disabled key
+   * has none, because a provider cannot enable it.
+   */
   steps(key: KeyRecord, cuts: Cuts): readonly AccessStep[] {
     if (key.state !== 'Enabled') return [];
     const resource = arnOf(key);
@@ -68,7 +71,10 @@ export class XksProxies {
     return steps.sort((a, b) => Number(b.isCertain) - Number(a.isCertain));
   }
 
-  /** Returns the uses of a key through proxies, and who was given a credential of those or of its present proxies. */
+  /**
+   * Returns the uses of a key through proxies. `creators` are the callers that received a credential of those
+   * proxies, or of the key's present ones.
+   */
   async history(
     { deliveries }: Sources,
     arn: string,

@@ -27,7 +27,8 @@ const ABOUT_LAWS = 'everyone’s jurisdiction';
 export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
-    // Once administrators are named, `root` stands for those of the time before, to whom no later law applies.
+    // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new law does
+    // not apply.
     ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
     ['--law owner=LAW', tenantKinds],

@@ -88,7 +88,9 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
   }
 }
 
-/** A party that is not in the facts of a subject has what anybody and any account have. */
+/**
+ * Rates a party that the subject's facts do not name. It has the access of `anybody` and of `any account`.
+ */
 function rateAbsent(subject: SubjectReport, at: string): Rating {
   const ladder = new Ladder(evidenceOf(subject, at), subject.judged);
   return worstRating(ladder, [
@@ -96,7 +98,10 @@ function rateAbsent(subject: SubjectReport, at: string): Rating {
   ]);
 }
 
-/** A milder yes must not hide a doubt, because the party may have the key as well. */
+/**
+ * Returns the worst rating of the actors. "Not known" outranks "Yes, for now" here, because the party may
+ * have the key as well.
+ */
 function worstRating(ladder: Ladder, actors: readonly Actor[]): Rating {
   const worst = ladder.placeWorst(actors).standing;
   const doubt = actors

@@ -47,13 +47,13 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
       ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(ladder.judged, who)),
     };
   const more = withBasis(assumed('the question'), ...supposed.facts);
-  const again = new Ladder(
+  const supposedLadder = new Ladder(
     withFacts(evidence, (facts) => [...facts, ...more]),
     subject,
   );
   const ids = [...found.map(({ id }) => id), ...supposed.parties];
-  const actors = actorsOf(again.judged).filter(({ id }) => ids.includes(id));
-  return { ladder: again, actors, supposed: more, notes: [supposed.note] };
+  const actors = actorsOf(supposedLadder.judged).filter(({ id }) => ids.includes(id));
+  return { ladder: supposedLadder, actors, supposed: more, notes: [supposed.note] };
 }
 
 /** Returns the parties with this name or, if there are none, those of these kinds. Governments are not among them. */
@@ -71,7 +71,7 @@ function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): r
 
 type Named = Pick<FoundActors, 'actors' | 'notes'>;
 
-/** Finds the actors that no party of the facts is named after. */
+/** Finds the actors that are not parties in the facts, such as governments and `anybody`. */
 function otherActors(judged: Judged, who: string): Named {
   const name = normalizeName(who);
   const [kinds, law, all] = [kindsCalled(name), lawIn(name), actorsOf(judged)];

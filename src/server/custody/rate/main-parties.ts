@@ -72,8 +72,8 @@ export function mainParties(judged: Judged): readonly Actor[] {
 }
 
 /**
- * Returns the callers of XKS proxies, unless one of them is the whole provider. They never have the key, which the
- * answer for the provider of this server would hide.
+ * Returns the callers of XKS proxies as actors of their own, unless the provider has no other member. They
+ * never have the key, and the joint answer for the provider would hide that.
  */
 function xksCallers(judged: Judged): readonly Actor[] {
   const hasCaller = judged.everybody.some((party) => judged.parties.kind(party) === XKS_PROVIDER);

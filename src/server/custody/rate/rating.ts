@@ -91,7 +91,7 @@ function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): read
   const count = needs.reduce((sum, need) => sum + need.count, 0);
   if (approvals || needs.every(({ of }) => of.every((party) => signers.includes(party))))
     return [count === 1 ? 'a custodian' : `${count} custodians`];
-  // An outsider needs "the provider". One of the provider's own people needs a certain colleague.
+  // For an outsider, name the provider as a whole. For one of the provider's own people, name the colleague.
   const isOutside = groupOfActor(judged, actor) !== 'provider';
   return needs.map(({ count: some, of }) => {
     const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyWords(party))));

@@ -24,7 +24,7 @@ export interface Erasure {
 
 const erasureTable = settingTable.as<{ readonly runs: readonly Erasure[] }>();
 const ROW = 'object-erasures';
-/** If a run is forgotten, a later one takes its place, and more backups count. */
+/** Dropping an old run is safe: a later run is used in its place, so more backups count. */
 const MAX_RUNS = 8;
 
 /** A collision only makes an earlier key count for longer. */
@@ -62,7 +62,10 @@ export async function eraseAndRecord(
   });
 }
 
-/** Returns the last time at which a backup could get a row under the key, or undefined if one may still be on disk. */
+/**
+ * Returns the last time at which a backup could have copied a row under the key. Returns undefined if such a
+ * row may still be on disk.
+ */
 export function lastStored(
   { bucket, material, time, remains }: EarlierKey,
   runs: readonly Erasure[],

@@ -13,7 +13,7 @@ interface Tracked {
   /** The process that has it in clear. */
   readonly inMemoryOf: string;
   readonly gives: string;
-  /** What makes a stolen copy useless. */
+  /** The action that makes a stolen copy useless. */
   readonly endedBy: string;
 }
 
@@ -53,8 +53,9 @@ export const trackedSecrets = {
 export type TrackedKind = keyof typeof trackedSecrets;
 
 /**
- * A name means that only the holders of that secret obtain this one, and gain nothing more by it. collect/machine.ts
- * has the facts of the seal, and collect/hsm.ts those of an HSM's storage key and unlock code.
+ * The classification of a secret. A name refers to another secret that covers it: only the holders of that
+ * secret can obtain this one, and they gain nothing more from it. collect/machine.ts has the facts of the
+ * seal, and collect/hsm.ts has those of an HSM's storage key and unlock code.
  */
 type Entry = TrackedKind | 'seal' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
 
@@ -82,7 +83,8 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   keys: 'domain-key',
   current: 'domain-key',
   sessionKeys: 'session-key',
-  // Forging a row needs the database, where the seal opens everything. Both are replaced together.
+  // Forging a row needs access to the database, and with that access the seal opens everything anyway. The
+  // row key and the seal are replaced together.
   rowKey: 'seal',
   formerRowKey: 'seal',
   materialIdKey: {
@@ -123,7 +125,10 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'volume-attachment': 'key-material',
 };
 
-/** What a file has, or what opens it. `rows` stands for all of `rowSecrets`. A test lists real folders. */
+/**
+ * Maps file paths to the secret that they contain or that opens them. `rows` stands for all of `rowSecrets`.
+ * A test compares these lists with real folders.
+ */
 type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 
 export const dataFolderFiles: Files = [

@@ -1,4 +1,4 @@
-/** Adds to the subjects of a page what holds for the whole server. */
+/** Completes a page of the report with the parts that concern the whole server. */
 
 import { toIsoTime } from '../../../custody/basis.ts';
 import { type Fact, factText } from '../../../custody/facts.ts';

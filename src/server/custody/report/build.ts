@@ -189,7 +189,9 @@ function outputCounts({ keys }: FoundSubject, { keyOutputs }: Collected): Pick<S
 async function costOf(key: KeyHistory | undefined, { hsm, now }: BuildParts): Promise<readonly Figure[]> {
   const { record } = key ?? {};
   if (key?.name === undefined || record === undefined || record.manager === 'AWS') return [];
-  const wantsHsms = key.materials.some(({ inHsm, leftHsms }) => inHsm !== undefined || leftHsms.length > 0);
+  const wantsHsms = key.materials.some(
+    ({ inHsm, sourceHsms }) => inHsm !== undefined || sourceHsms.length > 0,
+  );
   const hours = wantsHsms ? await hsm.hours(key.name) : undefined;
   const rotations = record.materials.filter(({ rotation }) => rotation !== undefined).length;
   return keyCosts({ created: record.created, now, rotations, hours });

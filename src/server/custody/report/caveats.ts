@@ -1,7 +1,7 @@
 /**
- * Lists what could overturn a "No" or an "Only through", each in one short sentence. Every such answer has them, and
- * notes.ts has the details. A caveat about legal orders depends only on the custodians' rules, which every tenant can
- * read, so it is the same whether or not there was an order.
+ * Lists the caveats that could overturn a "No" or an "Only through", each in one short sentence. notes.ts has
+ * the details. The caveat about legal orders depends only on the custodians' rules, which every tenant can
+ * read. So it does not reveal whether there was an order.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -18,7 +18,10 @@ import { newClusters } from '../suppose/what-if.ts';
 import { joinWords } from '../words/party-names.ts';
 import { ASSUMES } from './words.ts';
 
-/** Returns the caveats of an answer at this level. A way to encrypt has no data yet that an order could have reached. */
+/**
+ * Returns the caveats of an answer at this level. A way to encrypt has no data yet, so it gets none about
+ * orders.
+ */
 export const caveatsOf = (
   level: Level,
   { name }: FoundSubject,
@@ -32,7 +35,10 @@ export const caveatsOf = (
       ]
     : [];
 
-/** The server cannot see what else is on its machine, and memory is out of a thief's reach only once the power is off. */
+/**
+ * Returns the caveat of an answer about a thief. The server cannot see which other secrets are on its
+ * machine, and a thief can read memory while the power is on.
+ */
 export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
   level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
     ? [
@@ -52,7 +58,7 @@ export function delayedNoticeCaveats(custodians: RulesRecord | undefined): reado
 
 /** Returns the caveats that the subject's own facts give. */
 function subjectCaveats(collected: Collected): readonly string[] {
-  const { facts, backups, silent, readNotes } = collected;
+  const { facts, backups, unreachable, readNotes } = collected;
   const holdings = collected.holdings.filter(({ cluster: { id } }) =>
     Object.values(newClusters).every((supposed) => supposed !== id),
   );
@@ -66,7 +72,7 @@ function subjectCaveats(collected: Collected): readonly string[] {
       (each) => claimsOf(each).length > 0 || each.cluster.isRemoteAtLocalAddress,
     ),
     'no key left the HSMs that cannot be asked now': clusters.some(
-      ({ id, extractable }) => extractable && (silent.get(id) ?? []).length > 0,
+      ({ id, extractable }) => extractable && (unreachable.get(id) ?? []).length > 0,
     ),
     'no key was copied with the device’s own tools': clusters.some(({ device }) => device !== undefined),
     'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
@@ -74,6 +80,9 @@ function subjectCaveats(collected: Collected): readonly string[] {
       (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
     ),
   };
-  const made = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
-  return [...(made.length === 0 ? [] : [`${ASSUMES} ${joinWords(made, 'and that')}.`]), ...readNotes];
+  const activeAssumptions = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
+  return [
+    ...(activeAssumptions.length === 0 ? [] : [`${ASSUMES} ${joinWords(activeAssumptions, 'and that')}.`]),
+    ...readNotes,
+  ];
 }

@@ -35,7 +35,7 @@ interface Check {
   readonly namesAll?: true;
   /** Returns the actor that a sentence is about. The default is a thief of the machine. */
   readonly actor?: (subject: SubjectReport, start: string) => string;
-  /** Returns the starts of sentences, which the subjects' names complete. */
+  /** Returns the start of a sentence for each finding. The names of the subjects complete it. */
   readonly find: (subject: SubjectReport) => readonly string[];
 }
 

@@ -1,4 +1,13 @@
-/** Notes beside the table of a subject: why an answer is not known, and what to do. */
+/**
+ * Writes the notes that accompany the answers about a subject.
+ *
+ * A level alone can mislead. A "No" may rest on something that the server cannot check, such as who has the
+ * original of an imported key. A "Not known" is of little use without its cause. Each note states one such
+ * assumption or cause and, if there is one, the command that resolves it.
+ *
+ * `notesOf` lists every kind of note with the condition under which it appears. Notes are derived from the
+ * collected data, and never change a verdict. The overview repeats those that begin with `ASSUMES`.
+ */
 
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -48,7 +57,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         : []),
       ...exportsOfMaterial(collected.hsmExports, material)
         .filter(({ arrivedIn }) => arrivedIn.length === 0)
-        .map((left) => untracedExportNote(left, material)),
+        .map((untracedExport) => untracedExportNote(untracedExport, material)),
     ]),
   ),
   ...(collected.facts.facts.some(isImportersOnly)
@@ -160,11 +169,11 @@ function sharedNote(key: KeyRecord, { facts: { facts } }: Collected): readonly s
     credential.startsWith(credentialName('')) && !noOthers.includes(credential);
   if (!factsOfKind(facts, 'accepts').some((accepts) => accepts.key === arn && isOthers(accepts))) return [];
   return [
-    `Other accounts can use it too, by its key policy or a grant. To list them: lockholm policy who-can ${reading[key.usage]} ${arn}`,
+    `Other accounts can use it too, by its key policy or a grant. To list them: lockholm policy who-can ${readingActions[key.usage]} ${arn}`,
   ];
 }
 
-const reading: Readonly<Record<KeyRecord['usage'], string>> = {
+const readingActions: Readonly<Record<KeyRecord['usage'], string>> = {
   ENCRYPT_DECRYPT: 'kms:Decrypt',
   SIGN_VERIFY: 'kms:Sign',
   GENERATE_VERIFY_MAC: 'kms:GenerateMac',
@@ -219,10 +228,10 @@ const TRUSTED_WRAP =
 const AS_ITS_BLOB =
   'It is as safe as the wrapped copy and the unwrapping key: unless that key never leaves and has an unwrap template that forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
 
-const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
-  holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));
+const unreachableClusters = ({ holdings, unreachable }: Collected): readonly string[] =>
+  holdings.flatMap(({ cluster }) => (cluster.extractable ? (unreachable.get(cluster.id) ?? []) : []));
 
-/** Returns what repositories keep beyond its deletion, and the effects of a rollback. */
+/** Returns notes on the deleted data that backups and the database still have, and on rollbacks. */
 function backupNotes(
   { kind: subject, keys }: FoundSubject,
   { backups: groups, facts }: Collected,

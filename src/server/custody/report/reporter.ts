@@ -1,4 +1,18 @@
-/** The entry point of the custody report on a running server. */
+/**
+ * The entry point of the custody report on a running server. The API calls a `Reporter` to build a report, to
+ * answer one question, or to explain one answer.
+ *
+ * These three must agree with each other, so all of them take the same steps:
+ *
+ * 1. Open a `Collector`, which reads the data that all subjects share.
+ * 2. Look up the subject by its name (subjects/).
+ * 3. Collect its facts, including those about copies of its data (ask/evidence.ts).
+ * 4. Evaluate the facts, and give each actor a level (rate/ladder.ts).
+ *
+ * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
+ * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
+ * page of a report reuses the graph of principals, if it is requested soon enough.
+ */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
@@ -48,11 +62,11 @@ export interface FullAnswer extends Answer {
   readonly actor: string;
   /** The way to encrypt that the next step leads to. */
   readonly way: WayId | undefined;
-  /** What the answer assumes about a set-up that is not declared. */
+  /** The assumption that the answer makes because the set-up is not declared. */
   readonly assumed: string | undefined;
   /** Reasons why the answer is less certain than it looks. */
   readonly warnings: readonly string[];
-  /** What could overturn the answer if it is "No" or "Only through". Empty for the other levels. */
+  /** The caveats that could overturn a "No" or an "Only through". Empty for the other levels. */
   readonly caveats: readonly string[];
   /** Details that belong with the proof. */
   readonly notes: readonly string[];
@@ -92,7 +106,10 @@ async function mapInBatches<In, Out>(
   return done;
 }
 
-/** The first subject of a group stands for all, so it must not depend on which read of the store ends first. */
+/**
+ * Wraps `collect` so that its calls resolve in the order in which they were made. The first subject of a
+ * group represents the whole group, so that choice must not depend on which read finishes first.
+ */
 function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
   let previous: Promise<unknown> = Promise.resolve();
   return (found) => {
@@ -108,7 +125,7 @@ function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
  * by name.
  */
 const MAX_SUBJECTS = 500;
-/** A page that is requested later than this after the one before it gets a new graph of principals. */
+/** The next page reuses the graph of principals only if it is requested within this time. */
 const NEXT_PAGE_MS = 5000;
 const TOO_MANY = 'too many at once: ask for it by its name';
 
@@ -145,7 +162,10 @@ export class Reporter {
     return this.#page(collector, [subject, ...subjects], [...omitted, ...this.#missing(collector)]);
   }
 
-  /** Returns the report on a subject as it is, and the answers for all its actors under what is supposed. */
+  /**
+   * Returns the report on a subject as it is now. `readers` has each actor's answer after the supposed
+   * changes.
+   */
   async describe(name: string) {
     const present = await Collector.open(this.#parts);
     const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
@@ -169,10 +189,10 @@ export class Reporter {
   #supposed(found: FoundSubject, collected: Collected): readonly string[] {
     const { whatIf = [], isStopped } = this.#parts;
     const stopped = 'The server is switched off.';
-    // The operator cannot tell from the question which account a way stands for.
-    const isAccountOpen = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
+    // A question about a way to encrypt names no account, so the answer to the operator names it.
+    const isAccountUnnamed = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
     return [
-      ...(isAccountOpen ? [`The key is new, and belongs to account ${found.account}.`] : []),
+      ...(isAccountUnnamed ? [`The key is new, and belongs to account ${found.account}.`] : []),
       ...supposedSentences(whatIf, found, collected),
       ...(isStopped ? [stopped] : []),
     ];
@@ -194,9 +214,11 @@ export class Reporter {
   }
 
   #takeGraph(cursor: string | undefined): Reach | undefined {
-    const kept = this.#continued;
+    const previous = this.#continued;
     this.#continued = undefined;
-    return kept && kept.cursor === cursor && this.#parts.now() <= kept.until ? kept.reach : undefined;
+    return previous && previous.cursor === cursor && this.#parts.now() <= previous.until
+      ? previous.reach
+      : undefined;
   }
 
   #buildParts(collector: Collector) {
@@ -242,10 +264,10 @@ export class Reporter {
       }
     };
     const all = await mapInBatches(found.slice(0, MAX_SUBJECTS), judge);
-    const left = found.slice(MAX_SUBJECTS).map(({ name }) => ({ name, reason: TOO_MANY, empty: false }));
+    const excess = found.slice(MAX_SUBJECTS).map(({ name }) => ({ name, reason: TOO_MANY, empty: false }));
     return {
       subjects: all.flatMap(({ subject }) => subject ?? []),
-      omitted: [...left, ...all.flatMap(({ omitted }) => omitted ?? [])],
+      omitted: [...excess, ...all.flatMap(({ omitted }) => omitted ?? [])],
     };
   }
 
@@ -296,7 +318,7 @@ export class Reporter {
     const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
     const answer = answerOf(standing, calls, advice);
     const log = await describeLog(this.#parts.tree);
-    // A hypothetical answer must stay short, so it has this caveat among its notes.
+    // A hypothetical answer must stay short, so the caveat about thieves moves to its notes.
     const [aboutThief, isWhatIf] = [thiefCaveats(answer.level, actor), Boolean(this.#parts.whatIf?.length)];
     return {
       subject: found.name,
@@ -336,7 +358,10 @@ export class Reporter {
     return whoCan(this.#parts, action, name);
   }
 
-  /** A way stands for a new key. For the operator, it is a key of the first account. */
+  /**
+   * Looks up a subject. The name of a way to encrypt yields a new key of the viewer, or of the first account
+   * if the operator asks.
+   */
   async #findOrWay(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;
     const way = wayNamed(name);

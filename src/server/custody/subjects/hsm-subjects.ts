@@ -33,16 +33,16 @@ async function findCluster(rows: Rows, id: string): Promise<FoundSubject> {
 async function findHsmKey(rows: Rows, id: string, text: string): Promise<FoundSubject> {
   const cluster = await clusterOf(rows, id);
   const all = cluster === undefined ? [] : await transferredKeys(rows, cluster);
-  const left = all.find((each) => hsmKeySubject(id, each) === text);
-  if (cluster === undefined || left === undefined)
+  const transferredKey = all.find((each) => hsmKeySubject(id, each) === text);
+  if (cluster === undefined || transferredKey === undefined)
     throw new SubjectError(
       `no key ${text} is on record as having left its HSMs, or come into them: the others are judged together, as ${id}. A key with the same origin id as one that the report of ${id} lists is a copy, and shares its verdict`,
     );
-  return foundKey(cluster, left);
+  return foundKey(cluster, transferredKey);
 }
 
-function foundKey(cluster: ClusterRecord, travelled: ExportedKey): FoundSubject {
-  const key = hsmKeyHistory(cluster, travelled);
+function foundKey(cluster: ClusterRecord, exportedKey: ExportedKey): FoundSubject {
+  const key = hsmKeyHistory(cluster, exportedKey);
   const about = {
     name: key.nameInFacts,
     account: key.account,
@@ -61,7 +61,7 @@ async function transferredKeys(
   for await (const { value } of scanAll(rows, clusterTable, `${account}/`))
     if (value.family === family) related.add(value.id);
   const all = (await exportedKeysOf(rows, account)).filter(({ clusterId }) => related.has(clusterId));
-  return [...new Map(all.map((left) => [left.lineage, left])).values()];
+  return [...new Map(all.map((transferredKey) => [transferredKey.lineage, transferredKey])).values()];
 }
 
 /** Returns the keys of a cluster that are evaluated separately. */

@@ -69,12 +69,12 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
   if (materials.length > 0) return whole;
   const [backups, { nodes }] = await Promise.all([sources.backups(), sources.machine()]);
   // PostgreSQL keeps deleted rows even after an erasure.
-  const left = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
-  if (left.length === 0)
+  const remaining = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
+  if (remaining.length === 0)
     throw new SubjectError(
       `bucket ${own.bucket.id} holds no object, and none is left on the disk or in a backup: there is nothing in it that anybody could read`,
     );
-  const known = left.flatMap(({ under }) => under ?? []);
+  const known = remaining.flatMap(({ under }) => under ?? []);
   return {
     ...whole,
     isEmptied: true,
@@ -184,8 +184,8 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
   const slash = text.indexOf('/');
   const bucket = slash === -1 ? text : text.slice(0, slash);
   const object = slash === -1 ? undefined : text.slice(slash + 1);
-  const mayBe = isBucketName(bucket) && (object === undefined || isKey(object));
-  const contents = mayBe ? await contentsOf(rows, bucket, object) : undefined;
+  const isValidName = isBucketName(bucket) && (object === undefined || isKey(object));
+  const contents = isValidName ? await contentsOf(rows, bucket, object) : undefined;
   if (contents === undefined)
     throw new SubjectError(
       object === undefined

@@ -1,9 +1,11 @@
 /**
- * The names and steps of the ways to encrypt, worded for the reader's set-up. "Your own machine" tells a provider's
- * tenant what to do, but a reader whose server is already on that machine would take it for the same one.
+ * The names and steps of the ways to encrypt, worded for the reader's set-up. For example, a provider's
+ * tenant is advised to put HSMs on "your own machine". If the server already runs on the reader's machine,
+ * that would be misleading, so the advice is "a second machine".
  *
- * A step that starts in lower case is a command, to run where the question was asked. Any other step is a sentence,
- * which may end in a colon and a command to run elsewhere. Words in capitals are for the reader to fill in.
+ * A step that starts in lower case is a command, to run where the question was asked. Any other step is a
+ * sentence, which may end in a colon and a command to run elsewhere. Words in capitals are for the reader to
+ * fill in.
  */
 
 import type { SetUp, WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -13,7 +15,7 @@ import type { Machine } from '../collect/sources.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import { declaredSetUp } from './api-set-up.ts';
 
-/** What the wording depends on. */
+/** The properties of the reader that the wording depends on. */
 export interface Audience {
   readonly account: AccountId;
   readonly setUp: SetUp;

@@ -13,7 +13,7 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import type { HsmCluster, HsmFacts } from '../collect/hsm-facts.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from '../collect/key-history.ts';
 
-/** The clusters that do not exist. No real id has a space. */
+/** The ids of supposed clusters. They contain a space, so they cannot collide with a real id. */
 export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;
 type NewCluster = (typeof newClusters)[keyof typeof newClusters];
 
@@ -114,7 +114,7 @@ export const heldByTenant = (materials: readonly string[]) => (facts: readonly F
 /** Returns key material that is generated now, in a new cluster or else in the engine. */
 export function newMaterial(account: AccountId, now: number, clusterId?: NewCluster): MaterialHistory {
   const made = { event: 'made', time: now, eventId: '', holders: [], fingerprint: '' } as const;
-  const common = { id: NEW_MATERIAL, lineage: [made], leftHsms: [] };
+  const common = { id: NEW_MATERIAL, lineage: [made], sourceHsms: [] };
   if (clusterId === undefined) return { ...common, backend: 'engine', storagePeriods: [{ begin: at(now) }] };
   const place = { account, region: HOME_REGION, clusterId, storeId: undefined };
   const inHsm = { ...place, lineage: undefined, made: now, erased: undefined };
@@ -126,7 +126,7 @@ const at = (time: number) => ({ time, entry: '' });
 /** Returns the material after its import into KMS. The HSMs keep their copy. */
 export function exportToKms({ inHsm, ...material }: MaterialHistory, now: number): MaterialHistory {
   if (inHsm === undefined) return material;
-  return { ...material, backend: 'engine', storagePeriods: [{ begin: at(now) }], leftHsms: [inHsm] };
+  return { ...material, backend: 'engine', storagePeriods: [{ begin: at(now) }], sourceHsms: [inHsm] };
 }
 
 /** Applies the changes that concern the subject's keys. */
@@ -164,13 +164,16 @@ function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
   };
 }
 
-/** Says what was supposed, and which of the changes do not concern the subject. They must fit beside an answer. */
+/**
+ * Returns a sentence for each supposed change, also if it has no effect on the subject. The sentences must be
+ * short enough to fit beside an answer.
+ */
 export function supposedSentences(
   whatIf: readonly WhatIf[],
   { keys }: FoundSubject,
   { holdings }: Collected,
 ): readonly string[] {
-  const isExported = keys.some(({ isSupposed, materials }) => isSupposed && materials[0]?.leftHsms.length);
+  const isExported = keys.some(({ isSupposed, materials }) => isSupposed && materials[0]?.sourceHsms.length);
   const sentences: Readonly<Record<WhatIf, string>> = {
     'own-hsms': 'The data has a new key, in HSMs on another machine of yours. Nobody kept an earlier copy.',
     disconnected: holdings.some(({ cluster }) => cluster.store)

@@ -92,7 +92,10 @@ export async function tenantSources(
   };
 }
 
-/** An evaluation holds up all other questions, and its time grows faster than these two numbers, which tenants control. */
+/**
+ * Limits on a tenant's question. An evaluation blocks all other questions, and its time grows faster than the
+ * numbers of facts and outsiders, both of which tenants control.
+ */
 const MAX_FACTS = 500;
 const MAX_OUTSIDERS = 20;
 

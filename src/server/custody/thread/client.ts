@@ -119,7 +119,7 @@ export class CustodyThread {
   async #serve({ is, id, name, args }: FrontCall, { worker, blockingPort, signal }: Running): Promise<void> {
     const to = is === 'call' ? worker : blockingPort;
     try {
-      // A blocked thread answers no party, so it does not wait for the turn of one.
+      // Serve a blocking call at once. The thread can answer no other question until it has the reply.
       if (is === 'call') await yieldIfDue();
       let value: unknown = await Reflect.apply(this.#calls[name], undefined, args);
       if (is === 'call' && Array.isArray(value)) value = await this.#sendParts(worker, id, [...value]);
@@ -134,7 +134,7 @@ export class CustodyThread {
     Atomics.notify(signal, 0);
   }
 
-  /** Returns the items that are left for the outcome. */
+  /** Sends all parts of a long list except the last, which it returns for the final message. */
   async #sendParts(to: Worker, id: number, all: readonly unknown[]): Promise<readonly unknown[]> {
     for (let at = 0; ; at += ITEMS_PER_MESSAGE) {
       await yieldIfDue();

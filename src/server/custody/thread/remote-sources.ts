@@ -9,12 +9,12 @@ import type { ServerSources } from '../tenant/sources.ts';
 import type { Calls, FrontSources, Readings, ThreadOptions } from './messages.ts';
 
 export interface FrontCalls {
-  /** The result returns the value that the front sent with its last message. */
+  /** Returns a function that yields the value from the front's latest message. */
   reading<N extends keyof Readings>(name: N): () => Readings[N];
   later<N extends keyof Calls>(
     name: N,
   ): (...args: Parameters<Calls[N]>) => Promise<Awaited<ReturnType<Calls[N]>>>;
-  /** The result stops this thread until the front has replied. It is for the sources that return no promise. */
+  /** Returns a function that blocks this thread until the front replies. Synchronous sources need this. */
   blocking<N extends keyof Calls>(name: N): (...args: Parameters<Calls[N]>) => ReturnType<Calls[N]>;
 }
 

@@ -1,4 +1,7 @@
-/** The secrets that a copy of seal and data from before a rotation still has, and how to replace each. */
+/**
+ * Lists the secrets that stay exposed after a rotation of the seal, to anybody with an earlier copy of the
+ * seal and the data. Each comes with the way to replace it.
+ */
 export const exposedAfterRotation: readonly (readonly [what: string, remedy: string])[] = [
   ['KMS key material', 'rotate the key, then lockholm key rekey'],
   ['default S3 keys', 'lockholm key rekey to a new KMS key'],

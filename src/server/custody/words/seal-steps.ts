@@ -10,7 +10,7 @@ export const ADD_QUORUM = [
   'lockholm seal unseal --identity KEY_FILE_2',
 ];
 
-/** Until a rotation, what is left of the file on its disk may open the seal through a removed slot. */
+/** A removed slot may still open the seal from remnants of the file on disk, until the seal is rotated. */
 export const ROTATE_SEAL = 'lockholm seal rotate --yes';
 
 /** `path` MUST be quoted for the shell. */

@@ -1,0 +1,111 @@
+/** Reads the data that all subjects of a page share: the machine, the declarations, backups and principals. */
+import { DEV_FOLDER } from '../../../custody/doubts.ts';
+import type { Fact } from '../../../custody/facts.ts';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
+import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
+import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
+import { Callers } from './callers.ts';
+import { type ContentProvider, listContentProviders } from './content-providers.ts';
+import { activeCredentials } from './credentials.ts';
+import { checkDeclarations, declaredFacts } from './declared.ts';
+import { hasNotices } from './disclosures.ts';
+import { Disks } from './disks.ts';
+import { type AccessPeriod, accessPeriodsOf } from './exposures.ts';
+import type { UnreachableClusters } from './hsm-facts.ts';
+import { collectKnownNames } from './known-names.ts';
+import { databaseHistory, withDistinctNodes } from './nodes.ts';
+import { People } from './people.ts';
+import { Reach } from './reach.ts';
+import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { XksProxies } from './xks-proxies.ts';
+
+export interface Common {
+  readonly callers: Callers;
+  readonly custodians: RulesRecord | undefined;
+  readonly disks: Disks;
+  readonly proxies: XksProxies;
+  readonly people: People;
+  /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
+  readonly declared: readonly Fact[];
+  readonly warnings: readonly string[];
+  readonly machine: Machine;
+  readonly domainKeys: readonly number[];
+  readonly backups: readonly KnownBackup[];
+  readonly contentProviders: readonly ContentProvider[];
+  readonly credentials: readonly Credentials[];
+  readonly accounts: ReadonlyMap<string, Account>;
+  readonly erasurePending: boolean;
+  readonly hasNotices: boolean;
+  readonly accessPeriods: readonly AccessPeriod[];
+  readonly history: readonly DeclaredSince[];
+  readonly lostDeclarations: readonly DeclarationsEntry[];
+  readonly unreachable: UnreachableClusters;
+}
+
+/** If `again` is set, the HSMs are not queried again. If `reach` is given, that graph is reused. */
+export async function readCommon(sources: Sources, again: boolean, reach?: Reach): Promise<Common> {
+  const { rows } = sources;
+  // Read the journal before the rows. Otherwise a declaration that is recorded in between looks like a lost
+  // row.
+  const entries = await sources.declarationsEntries();
+  const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
+    await Promise.all([
+      sources.machine(),
+      sources.domainKeys(),
+      sources.backups(),
+      activeCredentials(rows),
+      listAccounts(rows),
+      sources.erasurePending(),
+      sources.declarations(),
+    ]);
+  const machine = withDistinctNodes(own, [sources.declared, ...history.map(({ facts }) => facts)].flat());
+  const accountNames = new Map<string, string>(accounts.map(({ id, name }) => [id, name]));
+  const unreachable = await sources.hsm.askExports(again);
+  const hsms = await sources.hsm.names();
+  const custodians = await getRules(rows);
+  const known = collectKnownNames({
+    machine,
+    backups: recordedBackups,
+    domainKeys,
+    accounts,
+    custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
+    hsms,
+  });
+  const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);
+  const people = new People(declared, known.accounts.flat());
+  const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
+  const accessPeriods = accessPeriodsOf(history, known);
+  const proxies = await XksProxies.open(rows);
+  const lostDeclarations = missingDeclarations(entries, history);
+  const common = {
+    proxies,
+    custodians,
+    people,
+    declared: [...declared, ...atWorst],
+    warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
+    machine,
+    domainKeys,
+    backups,
+    credentials,
+    erasurePending,
+    accessPeriods,
+    history,
+    lostDeclarations,
+    unreachable,
+    contentProviders: await listContentProviders(rows),
+    hasNotices: await hasNotices(rows),
+    disks: await Disks.open(rows),
+    callers: new Callers({
+      sources,
+      proxies,
+      people,
+      accountNames,
+      backups,
+      credentials: [...credentials, ...proxies.credentials],
+      reach: reach ?? (await Reach.open(sources)),
+      hasLostDeclarations: lostDeclarations.length > 0,
+    }),
+  };
+  return { ...common, accounts: new Map(accounts.map((each) => [each.id, each])) };
+}
