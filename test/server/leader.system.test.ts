@@ -16,6 +16,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { readArchive, waitForArchive } from '../../src/cli/orders/archive.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
+import { node as nodeDeployment } from '../../src/server/front/node.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
 import { LiveSettings } from '../../src/server/settings/live.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
@@ -196,10 +197,12 @@ test('the store of a node refuses the commits of an ended term, and of an ended 
   const flags = { store: await postgres.createDatabase(), data: folder };
   const settings = loadSettings({ flags, env: {}, cwd: folder });
   await using closing = new AsyncDisposableStack();
-  const { store, leader, sealFence } = await openStoreAndJournal({
-    ...{ settings, closing, clock: systemClock, seal: () => assert.fail() },
-    ...{ live: new LiveSettings(settings, assert.fail), log: new JsonLog('error', assert.fail) },
-  });
+  const log = new JsonLog('error', assert.fail);
+  const { database, storage } = await openStoreAndJournal(
+    { settings, closing, log, clock: systemClock, live: new LiveSettings(settings, assert.fail) },
+    nodeDeployment(flags.store, settings, log),
+  );
+  const { store, leader } = storage;
   const put = (table: string, version: number) =>
     store.commit({ put: [{ table, id: '1', version, content: Buffer.from('{}'), mac: Buffer.of() }] });
   const terms: Term[] = [];
@@ -216,7 +219,7 @@ test('the store of a node refuses the commits of an ended term, and of an ended 
     term.run(() => put('job', 2)),
     /no longer the leader/,
   );
-  sealFence.generation = 1;
+  database.fenceSeal(1);
   await put('ended-seal', 1);
   await assert.rejects(put('job', 2), /seal was rotated/);
 });

@@ -11,7 +11,7 @@ import type { CallSeal } from '../../keys/seal/state.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
-import type { Leader } from '../platform/database/leader.ts';
+import type { Leader, LeaderWork } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
@@ -31,6 +31,7 @@ import { imageRepository } from './image-repository.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
+import type { WatchedBackup } from './problems.ts';
 import { listBackups } from './record.ts';
 import { isHeld, refuseHeld, storeHold } from './recover/stored-hold.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
@@ -42,9 +43,11 @@ import { Captures } from './volumes/captures.ts';
 import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
+import type { ContinuousParts } from './write/continuous.ts';
 import { ContinuousBackup } from './write/continuous.ts';
 import { JournalSegments } from './write/journal-segments.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
+import type { SessionParts } from './write/session.ts';
 import { readOwnHead } from './write/session.ts';
 import type { BackupSource } from './write/source.ts';
 
@@ -65,7 +68,6 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly journalStore: JournalStore;
   readonly authenticator: LogAuthenticator;
   readonly events: EventParts;
-  readonly retention: { backupNeeds(): number };
   readonly tree: Pick<BackupSource, 'tiles'>;
   readonly host: ServiceHost;
   readonly clusters: ClusterImages;
@@ -76,6 +78,31 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly attachments: Attachments;
   readonly hsmHost: Pick<HsmHosts, 'local'>;
 }
+
+/** The backup of a front. */
+export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
+  readonly cleanStop: CleanStop;
+  /** The leader's work, which MUST NOT begin before the server is promoted. */
+  readonly fillReplacementHosts: LeaderWork;
+  /** Rejects with BackupError if the server is behind its repository. */
+  start(): Promise<void>;
+  /** Whether content may be removed, because no backup still has to copy it. */
+  mayRemove(): Promise<boolean>;
+  isCompared(): Promise<boolean>;
+  /** Whether the leader writes a repository that this node's calls do not wait for. */
+  differsFromLeader(): Promise<boolean>;
+  /** Returns the index from which the repository still needs the journal's entries. */
+  neededIndex(): number;
+}
+
+/** What the comparison with the repository has found so far. */
+interface Standing {
+  isStarted: boolean;
+  /** Set once the server was found behind its repository. */
+  refusal?: BackupError;
+}
+
+type WriterParts = Omit<ContinuousParts, 'path' | 'beforeCut' | 'term'>;
 
 /** Returns what opens the repository, if that is in a bucket. */
 export async function repositoryBucket(
@@ -91,23 +118,84 @@ export async function repositoryBucket(
 }
 
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
-export async function bindBackup(front: BackupStart) {
-  const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
-  const { store, postgres, commits, node, leader, audit, journalStore, events, retention } = front;
-  const { host, clusters, volumeHost, guard, suspension, handOver, attachments } = front;
+export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
+  const { settings, live, log, clock, closing, rows, postgres, events, volumeHost } = front;
   const { data, backup: path } = settings;
-  const bucket = await repositoryBucket(settings, seal);
-  if (path !== null && !bucket && relative(data, path).split(sep)[0] !== '..')
+  const bucket = await repositoryBucket(settings, front.seal);
+  if (path !== null && !bucket) requireOutside(data, path);
+  const stopping = new AbortController();
+  const source = openSource(front, stopping.signal, mayRemove);
+  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && front.node), (open) =>
+    open.stop(),
+  );
+  const standing: Standing = { isStarted: false };
+  const parts = writerParts(front, source, bucket, standing);
+  const continuous = path === null ? undefined : await createWriter(front, parts, path);
+  closing.defer(() => continuous?.stop());
+  closing.defer(() => stopping.abort(new Error('the server stopped')));
+  const cleanStop = prepareStops(front, source, continuous);
+  await recoverLoneSnapshots(front, lone);
+
+  async function mayRemove(): Promise<boolean> {
+    await lone.copied(parts.isDiskNearlyFull);
+    // Another node may be writing a lone snapshot.
+    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
+    return (await continuous?.mayRemove()) ?? true;
+  }
+
+  const place = path === null ? undefined : { path, bucket };
+  return {
+    settings,
+    live,
+    clock,
+    rows,
+    path,
+    continuous,
+    lone,
+    volumeHost,
+    suspension: front.suspension,
+    handOver: front.handOver,
+    cleanStop,
+    fillReplacementHosts: fillReplacementHosts({ rows, log, events, volumeHost, place }),
+    loneBounds: () => live.current,
+    async start() {
+      if (!source.isNode && isHeld(data))
+        await refuseHeld(path === null ? undefined : compare({ ...parts, path }, closing, stopping.signal));
+      await continuous?.start();
+      standing.isStarted = true;
+      await requireUpToDate(front, standing);
+      await warnWithoutRepository(front);
+    },
+    mayRemove,
+    isCompared: async () => (await continuous?.isCompared()) ?? true,
+    differsFromLeader: () => differsFromLeader(front),
+    neededIndex: () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity),
+  };
+}
+
+function requireOutside(data: string, path: string): void {
+  if (relative(data, path).split(sep)[0] !== '..')
     throw new BackupError(
       'target',
       `the repository ${path} is in the data folder: choose a place on another disk`,
     );
-  const stopping = new AbortController();
+}
+
+/** Gathers everything that a backup reads. `signal` ends the captures of volumes. */
+function openSource(
+  front: BackupStart,
+  signal: AbortSignal,
+  mayRemove: () => Promise<boolean>,
+): BackupSource {
+  const { settings, live, log, clock, closing, tables, domain, rows, authenticator } = front;
+  const { store, postgres, commits, node, audit, journalStore } = front;
+  const { host, clusters, volumeHost, suspension, handOver } = front;
+  const { data, backup: path } = settings;
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
   const tracker = commits instanceof CommitTracker ? commits : undefined;
   const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
-  const source: BackupSource = {
+  return {
     data,
     node: journal.name,
     writer: node,
@@ -123,7 +211,7 @@ export async function bindBackup(front: BackupStart) {
         clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
       takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
-    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal, mayRemove }),
     tiles: front.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isNode: postgres !== undefined,
@@ -139,20 +227,26 @@ export async function bindBackup(front: BackupStart) {
       return owner.definition.content.listedFiles(table, row, owner.started);
     },
   };
-  const isDiskNearlyFull = (): boolean => {
-    if (postgres !== undefined) return false;
-    const { bytes, total } = freeSpace(data);
-    return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
-  };
-  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && node), (open) => open.stop());
-  let isStarted = false;
-  let refusal: BackupError | undefined;
-  const parts = {
+}
+
+/** Returns what the writers of a single server and of a node both need. */
+function writerParts(
+  front: BackupStart,
+  source: BackupSource,
+  bucket: RepositoryPlace['bucket'],
+  standing: Standing,
+): WriterParts {
+  const { live, log, guard, domain, suspension, handOver } = front;
+  return {
     source,
     bucket,
     guard,
     log,
-    isDiskNearlyFull,
+    isDiskNearlyFull() {
+      if (source.isNode) return false;
+      const { bytes, total } = freeSpace(source.data);
+      return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
+    },
     days: () => live.current.backupDays,
     captureEveryMs: () => live.current.backupVolumeInterval * 1000,
     isClosed: () => handOver.isClosed,
@@ -160,34 +254,43 @@ export async function bindBackup(front: BackupStart) {
       const restore = suspension.restore?.value;
       return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
     },
-    behind(error: BackupError) {
-      refusal = error;
+    behind(error) {
+      standing.refusal = error;
       const hasCustodians = domain.inForce.rulesSerial > 0;
       const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
-      if (!source.isNode && isLasting) hold(error);
+      if (!source.isNode && isLasting) hold(front, error, standing);
       // The supervisor restarts the front, which is then held, or refuses to start.
-      if (isStarted) process.exit(1);
+      if (standing.isStarted) process.exit(1);
     },
   };
-  async function track(repository: string): Promise<Backup> {
-    if (commits instanceof CommitTracker) {
-      const own = new ContinuousBackup({ ...parts, path: repository, beforeCut: commits.beforeCut });
-      commits.backup = own;
-      return own;
-    }
-    const shared = new SharedBackup({ ...parts, path: repository, rows, leader, commits });
+}
+
+/** Creates the writer of the repository, and makes commits and the images of HSMs wait for it. */
+async function createWriter(front: BackupStart, parts: WriterParts, path: string): Promise<Backup> {
+  const { live, rows, authenticator, leader, commits, clusters } = front;
+  const { source, bucket } = parts;
+  let writer: Backup;
+  if (commits instanceof CommitTracker) {
+    const own = new ContinuousBackup({ ...parts, path, beforeCut: commits.beforeCut });
+    commits.backup = own;
+    writer = own;
+  } else {
+    const shared = new SharedBackup({ ...parts, path, rows, leader, commits });
     await commits.track({ rows, authenticator, save: () => shared.save(), probe: () => shared.probe() });
-    return shared;
+    writer = shared;
   }
-  const continuous = path === null ? undefined : await track(path);
-  const isOnDataDisk = () => path !== null && !bucket && !source.isNode && shareDisk(path, data);
-  if (continuous)
-    clusters.useRepository(
-      imageRepository(continuous, isOnDataDisk, () => live.current.backupOutage === 'refuse'),
-    );
-  retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
-  closing.defer(() => continuous?.stop());
-  closing.defer(() => stopping.abort(new Error('the server stopped')));
+  const isOnDataDisk = () => !bucket && !source.isNode && shareDisk(path, source.data);
+  clusters.useRepository(imageRepository(writer, isOnDataDisk, () => live.current.backupOutage === 'refuse'));
+  return writer;
+}
+
+/** Prepares the two ways to end with a complete backup: a clean stop, and a hand-over. */
+function prepareStops(
+  front: BackupStart,
+  { isNode }: BackupSource,
+  continuous: Backup | undefined,
+): CleanStop {
+  const { live, log, clock, closing, rows, node, leader, guard, handOver, attachments } = front;
   const draining = {
     live,
     log,
@@ -196,88 +299,63 @@ export async function bindBackup(front: BackupStart) {
     localHsms: front.hsmHost.local,
     writer: () => continuous?.writer,
   };
-  const cleanStop = new CleanStop({ ...draining, isNode: source.isNode });
+  const cleanStop = new CleanStop({ ...draining, isNode });
   closing.defer(() => cleanStop.finish());
   // Another node may have a repository, and this server may have had one.
-  if (continuous || source.isNode || handOver.isPaused)
+  if (continuous || isNode || handOver.isPaused)
     closing.defer(runHandOvers({ ...draining, clock, rows, node, leader, guard }));
+  return cleanStop;
+}
 
+/** Records the lone snapshots that a crash has interrupted. Among nodes, the leader does that every minute. */
+async function recoverLoneSnapshots(
+  { postgres, log, closing, leader }: BackupStart,
+  lone: LoneSnapshots,
+): Promise<void> {
+  const recover = () =>
+    lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
   if (postgres === undefined) await lone.recover();
-  else closing.defer(leader.whileLeading(recoverOthers));
+  else closing.defer(leader.whileLeading(() => repeat(60_000, recover)));
+}
 
-  async function mayRemove(): Promise<boolean> {
-    await lone.copied(isDiskNearlyFull);
-    // Another node may be writing a lone snapshot.
-    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
-    return (await continuous?.mayRemove()) ?? true;
+/** Records in the data folder that the server was found behind, so that later starts are refused too. */
+function hold(
+  { settings, log, clock, audit }: BackupStart,
+  reason: BackupError,
+  { isStarted }: Standing,
+): void {
+  // A server that is replaced while it runs was up to date until now.
+  const wasCurrent = isStarted && reason instanceof ReplacedError;
+  try {
+    storeHold(settings.data, wasCurrent ? clock.now() : audit.lastTimeFound);
+  } catch (error) {
+    log.error('the hold could not be stored', { error });
   }
+}
 
-  function hold(reason: BackupError): void {
-    // A server that is replaced while it runs was up to date until now.
-    const wasCurrent = isStarted && reason instanceof ReplacedError;
-    try {
-      storeHold(data, wasCurrent ? clock.now() : audit.lastTimeFound);
-    } catch (error) {
-      log.error('the hold could not be stored', { error });
-    }
-  }
+/** Rejects like `readOwnHead`, and writes nothing. */
+function compare(parts: SessionParts, closing: AsyncDisposableStack, signal: AbortSignal): Promise<unknown> {
+  const child = closing.adopt(repositoryProcess(parts), (open) => open.kill());
+  return readOwnHead(accessThrough(child, signal), parts);
+}
 
-  /** Rejects like `readOwnHead`, and writes nothing. */
-  function compare(repository: string): Promise<unknown> {
-    const own = { ...parts, path: repository };
-    const child = closing.adopt(repositoryProcess(own), (open) => open.kill());
-    return readOwnHead(accessThrough(child, stopping.signal), own);
-  }
+async function requireUpToDate(front: BackupStart, { refusal }: Standing): Promise<void> {
+  // A wrong `--backup` on one node must not hold those that serve with the right one.
+  if (isUnprovenSuccessor(refusal) && (await differsFromLeader(front)))
+    throw new BackupError('behind', refusal.message);
+  if (refusal !== undefined) throw refusal;
+}
 
-  /** Whether the leader writes a repository that this node's calls do not wait for. */
-  async function differsFromLeader(): Promise<boolean> {
-    const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
-    return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
-  }
+async function warnWithoutRepository({ settings, live, log, rows }: BackupStart): Promise<void> {
+  if (settings.backup === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
+    log.warn('this server holds keys and has no backup repository', {
+      advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
+    });
+}
 
-  function recoverOthers(): () => void {
-    const recover = () =>
-      lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
-    return repeat(60_000, recover);
-  }
-
-  return {
-    settings,
-    clock,
-    rows,
-    path,
-    continuous,
-    lone,
-    volumeHost,
-    /** The leader's work, which MUST NOT begin before the server is promoted. */
-    fillReplacementHosts: fillReplacementHosts({
-      rows,
-      log,
-      events,
-      volumeHost,
-      place: path === null ? undefined : { path, bucket },
-    }),
-    loneBounds: () => live.current,
-    suspension,
-    live,
-    handOver,
-    cleanStop,
-    /** Rejects with BackupError if the server is behind its repository. */
-    async start(): Promise<void> {
-      if (!source.isNode && isHeld(data)) await refuseHeld(path === null ? undefined : compare(path));
-      await continuous?.start();
-      isStarted = true;
-      // A wrong `--backup` on one node must not hold those that serve with the right one.
-      if (isUnprovenSuccessor(refusal) && (await differsFromLeader()))
-        throw new BackupError('behind', refusal.message);
-      if (refusal !== undefined) throw refusal;
-      if (path === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
-        log.warn('this server holds keys and has no backup repository', {
-          advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
-        });
-    },
-    mayRemove,
-    isCompared: async () => (await continuous?.isCompared()) ?? true,
-    differsFromLeader,
-  };
+async function differsFromLeader({ settings, clock, postgres, rows }: BackupStart): Promise<boolean> {
+  const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+  return (
+    progress !== undefined && progress.path !== settings.backup && clock.now() - progress.time < RECENT_MS
+  );
 }

@@ -1,4 +1,5 @@
 /** The listener of `--admin-listen`. It has no authentication, so it MUST change nothing and name no tenant. */
+
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,7 +8,7 @@ import type { Reply } from '../platform/api/protocol.ts';
 import type { ListenAddress } from '../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 import { startMetrics } from './metrics.ts';
-import type { MonitoredFront } from './monitoring.ts';
+import type { MonitoredFront } from './stages.ts';
 
 const MAX_CONNECTIONS = 256;
 const TIMEOUT_MS = 10_000;

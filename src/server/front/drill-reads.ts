@@ -21,7 +21,7 @@ import {
   materialTable,
   OrderKeys,
 } from '../services/kms/index.ts';
-import type { ServingFront } from './services.ts';
+import type { ServingFront } from './stages.ts';
 
 const REPORT_MS = 200;
 /** The items of these resource types. Those of other types are counted under the type's name. */

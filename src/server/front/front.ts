@@ -1,27 +1,40 @@
-/** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
+/**
+ * Starts the parts of the front in the order of their dependencies, and closes them in reverse.
+ *
+ * The order is a matter of safety. No row may be believed before an engine can verify it, no event may be
+ * appended before the last run's are recovered, and no client may connect before a restore is complete. So the
+ * start has stages. Each takes what the earlier ones return, and stages.ts declares what that is:
+ *
+ * 1. `openStoreAndJournal` locks the data folder, and opens the database and the journal.
+ * 2. `openEngines` and `unseal` load the domain keys, and recover the journal. If the seal is being rotated,
+ *    the front does only that, and ends.
+ * 3. `join` takes the front's place among those that use the database.
+ * 4. `startServices` starts the services, the backup and the jobs.
+ * 5. `startListening` lets clients in.
+ *
+ * Whatever a stage opens, it adds to one stack, `closing`. A failed start and a stop both unwind that stack.
+ * What differs between a single server and a node is behind `Deployment`.
+ */
 
 import { systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
-import { OutdatedError, RolledBackError } from '../backup/errors.ts';
-import { FOREIGN_POINT, holdForRepository } from '../backup/recover/reconciler.ts';
 import type { CleanStop } from '../backup/stop/clean-stop.ts';
 import type { Backup } from '../backup/write/backup.ts';
-import { saveRowStates, watchRows } from '../log/check-rows.ts';
-import { ensureFirstAccount } from '../operator/accounts/first-account.ts';
+import { watchRows } from '../log/check-rows.ts';
 import { dropStoredAuthority } from '../operator/tls/stored-authority.ts';
 import type { HttpListener } from '../platform/api/http/listener.ts';
-import { lockRotation, recordOpening, rotateSeal } from '../seal/rotate-at-start.ts';
+import { requireStateOfJournal } from '../seal/domain-keys/state-row.ts';
+import { recordOpening, rotateSeal } from '../seal/rotate-at-start.ts';
 import type { LiveSettings } from '../settings/live.ts';
 import type { Addresses } from '../startup/ipc.ts';
+import type { Deployment } from './deployment.ts';
 import type { EnginePairs } from './engines.ts';
-import { passGate, restart, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';
-import { joinNodes } from './node.ts';
-import { waitingFor } from './postgres.ts';
-import { type ServingFront, startServices } from './services.ts';
+import { startServices } from './services.ts';
+import type { OpenFront, Opening, ServingFront } from './stages.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { openEngines, unseal } from './unseal.ts';
 
@@ -62,13 +75,14 @@ export class Front {
    * closes everything, and resolves with undefined.
    */
   static async start(
+    deployment: Deployment,
     live: LiveSettings,
     { pairs, hsmHost, volumeHost, seal, halt, wasServing }: Siblings,
     log: Log,
     drill?: (restored: ServingFront) => Promise<void>,
   ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
-    const opening = {
+    const opening: Opening = {
       settings: live.current,
       live,
       log,
@@ -77,24 +91,20 @@ export class Front {
       seal,
       started: systemClock.now(),
     };
-    const storage = await openStoreAndJournal(opening);
-    const { postgres } = storage;
-    void postgres?.failed.then(halt);
-    const waiting = {
-      ...opening,
-      ...storage,
-      waitingFor: (reason: string) => waitingFor(reason, opening.settings, log),
-    };
-    await lockRotation(waiting);
+    const { database, storage } = await openStoreAndJournal(opening, deployment);
+    database.onFailure(halt);
+    await database.lockRotation(seal);
     const engines = openEngines(opening, pairs, storage);
-    const gap = postgres && (await passGate({ ...waiting, ...engines }, postgres, wasServing));
-    await storage.checkStore();
-    const unsealed = await unseal(opening, engines, storage);
+    await database.admit({ ...opening, ...storage, ...engines }, wasServing);
+    await requireStateOfJournal(storage.journalStore, database.store);
+    const unsealed = await unseal(opening, engines, storage, database);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {
       const families = await rotateSeal(state, {
-        ...waiting,
+        ...opening,
+        ...storage,
         ...unsealed,
+        rotation: database.rotation,
         dropSealedRows: dropStoredAuthority,
       });
       await closing.disposeAsync();
@@ -102,23 +112,14 @@ export class Front {
       return undefined;
     }
     await recordOpening(state, storage.events);
-    if (postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
     const backup = Promise.withResolvers<Backup | undefined>();
     using _ = { [Symbol.dispose]: () => backup.resolve(undefined) };
-    const backedUp = async () => postgres && (await backup.promise)?.save();
     // The settings that custodians approved are known only now.
-    const open = { ...opening, ...storage, ...unsealed, backedUp, settings: live.current };
-    closing.defer(() => saveRowStates(open));
-    const joined = await joinNodes(open);
-    const history = postgres && (await watchGate({ ...open, joined }, postgres, gap ?? null));
-    const serving = await startServices({ ...open, joined, history }, hsmHost, volumeHost).catch(
+    const open: OpenFront = { ...opening, ...storage, ...unsealed, settings: live.current };
+    const membership = await database.join(open, backup.promise);
+    const serving = await startServices({ ...open, membership }, hsmHost, volumeHost).catch(
       async (error: unknown) => {
-        if (postgres && error instanceof RolledBackError)
-          await holdForRepository(postgres.database, error.newestPoint.number);
-        else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0) {
-          await holdForRepository(postgres.database, FOREIGN_POINT);
-          await restart(log, error.message);
-        }
+        await membership.noteFailedStart(error);
         throw error;
       },
     );

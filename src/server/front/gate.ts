@@ -4,6 +4,7 @@
  * A running node checks in place, so a plain restart of PostgreSQL interrupts nothing. If the database has lost anything
  * that the node saw, every cache and follower may be wrong. The front then ends, and its supervisor starts another.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../base/errors.ts';
 import { isOutage } from '../../base/outage.ts';
@@ -23,11 +24,11 @@ import { type Gap, recordGap } from '../log/history/gaps.ts';
 import { NodeHistory } from '../log/history/node-history.ts';
 import { isAlive } from '../platform/database/nodes.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Election } from '../platform/jobs/election.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { heldFront } from './held.ts';
-import type { JoinedFront } from './node.ts';
 import { waitForRestore } from './postgres.ts';
-import type { StoreAndJournal } from './store-and-journal.ts';
+import type { OpenFront, StoreAndJournal } from './stages.ts';
 
 type GateFront = StartContext &
   Pick<StoreAndJournal, 'tables' | 'node' | 'historyFile'> & {
@@ -99,18 +100,18 @@ export async function passGate(
 
 /** Records the gap that the gate has left, if any. From then on the node keeps its history, and checks in place. */
 export async function watchGate(
-  front: Omit<JoinedFront, 'history'>,
+  front: OpenFront & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
   postgres: PostgresStore,
   gap: Gap | null,
-) {
-  const { log, closing, rows, events, clock, joined, historyFile: file, node } = front;
+): Promise<NodeHistory> {
+  const { log, closing, rows, events, clock, election, historyFile: file, node } = front;
   const { journal } = front.audit;
   if (gap !== null) {
     log.warn('the database has lost events', { ...gap });
     await recordGap(gap, postgres.database, rows, events);
   }
   const liveNodes = () => {
-    const { nodes = [], time = 0 } = joined?.election.roster ?? {};
+    const { nodes, time } = election.roster;
     return nodes.filter(({ value }) => isAlive(value, time)).map(({ id }) => id);
   };
   const parts = { file, postgres, journal, rowLog: front.freshRows.log, rows, clock, liveNodes };

@@ -1,31 +1,23 @@
 /** The front's clients for the hosts of HSMs and of volumes. */
 
-import { hostname } from 'node:os';
 import type { Log } from '../../base/log.ts';
-import { HostClient } from '../../keys/hsm-host/client.ts';
+import type { HostClient } from '../../keys/hsm-host/client.ts';
 import { HsmHosts } from '../../keys/hsm-host/hosts.ts';
 import type { Commits } from '../../keys/hsm-host/last-commit.ts';
-import { readPresharedKey, serverIdentity } from '../../keys/hsm-host/preshared-key.ts';
+import { readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
 import { RemoteHost, remoteHsmClient } from '../../keys/hsm-host/remote-host.ts';
 import { VolumeClient } from '../../keys/volume-host/client.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
-import { commitsForHosts } from '../log/host-commits.ts';
-import { ensureIdentity } from '../log/identity.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { admitHost } from '../services/ec2/index.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { HsmHostSetting } from '../settings/values.ts';
-import type { OpenFront } from './unseal.ts';
+import type { Hosts, JoinedFront } from './stages.ts';
 
-/** `requestLocal` asks the supervisor for a socket to the host on this machine. */
-export function createHsmHosts(settings: Settings, requestLocal: () => void, log: Log): HsmHosts {
-  // A node of several keeps nothing on its disk.
-  const local =
-    settings.hsmHost === null && settings.store === null
-      ? [new HostClient({ requestPair: requestLocal })]
-      : [];
+/** `local` are the clients for the hosts on this machine. */
+export function createHsmHosts(settings: Settings, local: readonly HostClient[], log: Log): HsmHosts {
   return new HsmHosts(
     [...local, ...remoteHsmHosts(settings).map((host) => remoteClient(host, log))],
     settings.hsmPort,
@@ -47,7 +39,7 @@ const remoteClient = ({ address, peerAddress, key, zones, account }: HsmHostSett
  * Returns a node's client for `lockholm volume host` (docs/internals/decisions/volumes.md), or undefined without `--volume-host`.
  * The client connects only after `open`, so that a restored server never uses the identity of the one that it was copied from.
  */
-function remoteVolumeHost(
+export function remoteVolumeHost(
   { volumeHost: address, volumeHostKey: keyFile }: Settings,
   rows: Rows,
   commits: Commits | undefined,
@@ -73,31 +65,14 @@ function remoteVolumeHost(
   };
 }
 
-/** Returns the identity by which hosts tell this server from others, and from a restored copy of it. */
-export async function identityForHosts({ data, store }: Settings, rows: Rows): Promise<string> {
-  if (store === null) return serverIdentity(`${hostname()}\0${data}`);
-  const { server, log } = await ensureIdentity(rows);
-  return serverIdentity(`${server}\0${log}`);
-}
-
 /** Chooses the volume host, and closes both kinds of client with the front. They connect once `openHosts` is called. */
 export function useHosts(
-  { settings, log, closing, postgres, rows }: OpenFront,
+  { closing, membership }: JoinedFront,
   hsmHost: HsmHosts,
   localVolumes: VolumeClient,
-) {
-  const commits = postgres && commitsForHosts(postgres, rows);
-  // A single server that was restored from nodes has its volumes itself, although its custodians have approved a host.
-  const remoteVolumes = postgres && remoteVolumeHost(settings, rows, commits, log);
-  const volumeHost = remoteVolumes?.client ?? localVolumes;
+): Hosts {
+  const { volumeHost, open } = membership.linkHosts(hsmHost, localVolumes);
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());
-  return {
-    hsmHost,
-    volumeHost,
-    openHosts(identity: string): void {
-      hsmHost.open(identity, commits);
-      remoteVolumes?.open(identity);
-    },
-  };
+  return { hsmHost, volumeHost, openHosts: open };
 }

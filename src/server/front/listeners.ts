@@ -5,7 +5,6 @@ import { HOME_REGION } from '../../base/ids.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import type { EnsureAccount } from '../operator/accounts/ensure-account.ts';
 import { ensureAccount } from '../operator/accounts/ensure-account.ts';
-import { prepareClients } from '../operator/accounts/first-account.ts';
 import { recordDeclarations } from '../operator/custody/record-declarations.ts';
 import { devProtocol } from '../operator/dev/protocol.ts';
 import { applyInitFile } from '../operator/init/start.ts';
@@ -22,15 +21,13 @@ import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
-import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
 import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { lockholmService } from '../services/lockholm/index.ts';
 import { xksService } from '../services/xks/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
-import type { MonitoredFront } from './monitoring.ts';
 import { startMonitoring } from './monitoring.ts';
 import { startOperator } from './operator.ts';
-import type { ServingFront } from './services.ts';
+import type { Listening, MonitoredFront, ServingFront } from './stages.ts';
 import { startXksListener } from './xks-listener.ts';
 
 /** The heartbeat interval on the operator's socket. Commands time out after missing several heartbeats. */
@@ -38,8 +35,8 @@ const HEARTBEAT_MS = 5_000;
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 
 /** Resolves when clients can connect and have the files that they need. */
-export async function startListening(front: ServingFront) {
-  const { settings, live, log, closing, rows, engine, events, pipeline, host } = front;
+export async function startListening(front: ServingFront): Promise<Listening> {
+  const { settings, live, log, closing, rows, engine, events, pipeline, host, membership } = front;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
   const isHeld = front.freshRows.mode === 'held';
@@ -49,7 +46,7 @@ export async function startListening(front: ServingFront) {
   const trust = await openTrustList({
     live,
     log,
-    database: settings.store === null ? undefined : parsePostgresUrl(settings.store),
+    database: membership.databaseAddress,
     attestationRoots: front.custodians.attestationRoots,
     extraAuthorities: process.env.NODE_EXTRA_CA_CERTS,
   });
@@ -81,7 +78,9 @@ export async function startListening(front: ServingFront) {
   };
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
   const initialise = () =>
-    isHeld ? Promise.resolve() : applyInitFile({ ...front, region, ensureAccount: ensure });
+    isHeld
+      ? Promise.resolve()
+      : applyInitFile({ ...front, region, ensureAccount: ensure, exclusively: membership.exclusively });
   const dev = settings.dev && [
     devProtocol({
       rows,
@@ -113,7 +112,7 @@ export async function startListening(front: ServingFront) {
     if (settings.tls === 'auto' && !isHeld && (await renewLocalAuthority(data)))
       await storeAuthority(data, rows, front.authenticator);
     trust.refresh();
-    await front.sharedSettings?.publish();
+    await front.sharedSettings.publish();
     await recordSettings(front, region);
   };
   if (!isHeld) await recordSettings(front, region);
@@ -139,20 +138,22 @@ export async function startListening(front: ServingFront) {
     renew();
   }
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
-  if (front.postgres === undefined && !isHeld)
-    await prepareClients({
-      rows,
-      engine,
-      events,
-      data,
-      endpoint,
-      region,
-      caBundle,
-      log,
-    }).catch((error: unknown) => {
-      // The refusal is logged, and only a running server can accept the row.
-      if (!(error instanceof RefusedRowError)) throw error;
-    });
+  if (!isHeld)
+    await membership
+      .prepareClients({
+        rows,
+        engine,
+        events,
+        data,
+        endpoint,
+        region,
+        caBundle,
+        log,
+      })
+      .catch((error: unknown) => {
+        // The refusal is logged, and only a running server can accept the row.
+        if (!(error instanceof RefusedRowError)) throw error;
+      });
   isStarting = false;
   return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
@@ -191,8 +192,8 @@ function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
 async function recordSettings(front: ServingFront, region: Region): Promise<void> {
   const { live, rows, events, sharedSettings } = front;
   await retryConflicts(async () => {
-    await sharedSettings?.load();
-    await recordDeclarations({ ...events, rows, region }, live.current.facts, sharedSettings?.unchanged);
+    await sharedSettings.load();
+    await recordDeclarations({ ...events, rows, region }, live.current.facts, sharedSettings.unchanged);
   });
   await front.custodians.recordHeldBack();
 }

@@ -21,12 +21,13 @@ import { LiveSettings } from '../settings/live.ts';
 import { freezeSettings, type Settings } from '../settings/settings.ts';
 import { ListenError } from '../startup/endpoint.ts';
 import { DRILL_ARGUMENT, exitWithParent, FATAL_EXIT, listenToSupervisor } from '../startup/ipc.ts';
+import type { Deployment } from './deployment.ts';
 import { EnginePairs } from './engines.ts';
 import { Front } from './front.ts';
-import { holdSingleServer } from './held.ts';
 import { createHsmHosts } from './hosts.ts';
-import { isWorthWaiting, waitForDatabase } from './postgres.ts';
-import type { ServingFront } from './services.ts';
+import { node } from './node.ts';
+import { singleServer } from './single-server.ts';
+import type { ServingFront } from './stages.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
@@ -46,7 +47,9 @@ const REFUSALS = [
 
 exitWithParent();
 const pairs = new EnginePairs();
-const volumeHost = new VolumeClient(() => hasLocalHosts() && supervisor.volumeHostWanted());
+const volumeHost = new VolumeClient(() =>
+  deployment.requestLocalVolumeHost(() => supervisor.volumeHostWanted()),
+);
 const seal = new SealClient((id, request) => supervisor.seal(id, request));
 let front: Front | undefined;
 
@@ -69,13 +72,14 @@ const live = new LiveSettings(settings, () => supervisor.reload());
 const isDrill = process.argv[2] === DRILL_ARGUMENT;
 // The log names damaged objects, and a drill reports only counts.
 const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
-const hsmHost = createHsmHosts(settings, () => supervisor.hsmHostWanted(), log);
+const deployment: Deployment =
+  settings.store === null ? singleServer(settings, log) : node(settings.store, settings, log);
+const hsmHost = createHsmHosts(
+  settings,
+  deployment.localHsmHosts(() => supervisor.hsmHostWanted()),
+  log,
+);
 pairs.onLost = (lane) => supervisor.pairLost(lane);
-
-/** A node of several keeps nothing on its disk, so it must not start a host, even if the rows name volumes. */
-function hasLocalHosts(): boolean {
-  return settings.store === null;
-}
 
 async function halt({ message }: Error): Promise<void> {
   log.error('the node stops', { reason: message });
@@ -83,15 +87,6 @@ async function halt({ message }: Error): Promise<void> {
   // Calls in progress get 503, which clients retry on another node.
   await front?.drain(2 * DATABASE_WAIT_MS);
   process.exit(FATAL_EXIT);
-}
-
-/** The next front of a node is held at the gate. That of a single server starts on the data that replaces its own. */
-async function holdAndRestart(error: RolledBackError): Promise<void> {
-  // The hosts of a single server that has served still have its files open.
-  if (hasLocalHosts() && supervisor.wasReady())
-    return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
-  if (hasLocalHosts()) await holdSingleServer(error, settings, log);
-  process.exit(1);
 }
 
 async function drain(isStop: boolean): Promise<void> {
@@ -108,8 +103,9 @@ async function drill(restored: ServingFront): Promise<void> {
 const wasReady = supervisor.wasReady();
 try {
   releaseStartReserve(settings.data);
-  if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
+  await deployment.awaitDatabase(wasReady);
   front = await Front.start(
+    deployment,
     live,
     { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
     log,
@@ -117,11 +113,14 @@ try {
   );
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
-  if (thrown instanceof RolledBackError) await holdAndRestart(thrown);
+  if (thrown instanceof RolledBackError) {
+    await deployment.hold(thrown, supervisor.wasReady(), halt);
+    process.exit(1);
+  }
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
-  if (settings.store !== null && isWorthWaiting(error, wasReady)) process.exit(1);
+  if (deployment.isWorthRetrying(error, wasReady)) process.exit(1);
   if (refusal || isDrill) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

@@ -12,12 +12,11 @@ import { hasCosigned } from '../platform/audit/log-tree.ts';
 import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import { bytesOf } from '../platform/database/charges.ts';
 import type { AccountUsage } from '../platform/database/contract.ts';
-import { isAlive } from '../platform/database/nodes.ts';
 import { sealProblems } from '../seal/problems.ts';
 import { cloudHsmProblems, deviceStates } from '../services/cloudhsm/index.ts';
 import { ec2Problems } from '../services/ec2/index.ts';
 import { kmsProblems, kmsService } from '../services/kms/index.ts';
-import type { MonitoredFront } from './monitoring.ts';
+import type { MonitoredFront } from './stages.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
 type Source = MonitoredFront & Awaited<ReturnType<typeof inspect>>;
@@ -58,10 +57,9 @@ const rows: Readonly<Record<string, Metric>> = {
     monitor.kinds.map(({ kind: each }) => [each, Number(problems.some(({ kind }) => kind === each))]),
   ),
   leader: single('1 while this node does the background work.', ({ leader }) => Number(leader.isLeading)),
-  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ joined }) => {
-    const roster = joined?.election.roster;
-    return roster?.nodes.filter(({ value }) => isAlive(value, roster.time)).length ?? 1;
-  }),
+  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ membership }) =>
+    membership.countAlive(),
+  ),
   authentication_failures_total: single(
     'Requests with a refused signature or credential.',
     ({ failures }) => failures.total,
@@ -204,11 +202,11 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
 }
 
 /** Most metrics come from the state that the monitor reads for its detectors. */
-async function inspect({ monitor, host, store, catchUp }: MonitoredFront) {
+async function inspect({ monitor, host, store, health }: MonitoredFront) {
   return {
     problems: await monitor.inspect(),
     // An outage of the database is among the problems, which must be reported without a wait.
-    usage: catchUp?.problem === undefined ? await store.usage().catch(() => []) : [],
+    usage: health.databaseProblem() === undefined ? await store.usage().catch(() => []) : [],
     kms: await host.use(kmsService),
     state: {
       seal: monitor.stateOf(sealProblems),

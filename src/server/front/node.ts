@@ -1,58 +1,96 @@
-/** Makes a front one node of several: docs/internals/decisions/several-nodes.md. */
+/** The deployment with `--store`: one node of several, which keeps everything in their PostgreSQL database. */
 
-import { hostname } from 'node:os';
-import { lockholmVersion } from '../../base/files/version.ts';
-import { isLoopback } from '../../base/net/loopback.ts';
-import { recordNodeHost } from '../custody/collect/node-hosts.ts';
-import type { NodeHistory } from '../log/history/node-history.ts';
-import { machineOf } from '../operator/custody/machine.ts';
-import type { NodeFacts } from '../platform/database/nodes.ts';
-import { Election } from '../platform/jobs/election.ts';
-import { widestHost } from '../settings/console.ts';
-import type { OpenFront } from './unseal.ts';
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { journalPath, nodePath } from '../../base/files/data-files.ts';
+import type { Log } from '../../base/log.ts';
+import { NodeCommits } from '../backup/nodes/node-commits.ts';
+import { refuseEarlierRows } from '../convert/earlier-rows.ts';
+import { checkLastCommit, convertTreeHeads } from '../convert/tree-heads.ts';
+import { followJournal } from '../log/check-rows.ts';
+import type { Gap } from '../log/history/gaps.ts';
+import { offerJournal } from '../log/journal-token.ts';
+import { bundlesInDatabase } from '../log/tree/bundle-store.ts';
+import { tables } from '../operator/subsystems.ts';
+import { PostgresJournalStore } from '../platform/audit/journal/postgres-store.ts';
+import { fenceCommits, Leadership } from '../platform/database/leader.ts';
+import { endedSeal, fenceSeal } from '../seal/fence.ts';
+import type { RotatingNode } from '../seal/rotate-at-start.ts';
+import { lockRotation, rotationAmongNodes } from '../seal/rotate-at-start.ts';
+import type { Settings } from '../settings/settings.ts';
+import { SharedSettings } from '../settings/shared.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { importSegmentFiles } from './convert.ts';
+import type { Deployment, OpenDatabase } from './deployment.ts';
+import { passGate } from './gate.ts';
+import { joinNodes } from './node-membership.ts';
+import { newNodeName } from './node-name.ts';
+import { connectToPostgres, isWorthWaiting, waitForDatabase, waitingFor } from './postgres.ts';
 
-/** Announces this node, and lets it lead until the front stops. Resolves with undefined for a server on SQLite. */
-export async function joinNodes(front: OpenFront) {
-  const { settings, seal, clock, log, closing, postgres, store, rows, domain } = front;
-  const { node: name, leader: leadership } = front;
-  if (postgres === undefined) return undefined;
-  const { data, tlsCert } = settings;
-  const recordHost = async (): Promise<void> => {
-    const machine = await machineOf(
-      { data, seal, endpoint: () => '' },
-      widestHost(settings),
-      settings.recoveryFolder,
-    );
-    await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
+export function node(url: string, settings: Settings, log: Log): Deployment {
+  return {
+    // A node keeps nothing on its disk, so it must not start a host, even if the rows name HSMs or volumes.
+    localHsmHosts: () => [],
+    requestLocalVolumeHost: () => undefined,
+    awaitDatabase: (wasServing) => waitForDatabase(url, settings, wasServing, log),
+    isWorthRetrying: isWorthWaiting,
+    // The next front is held at the gate.
+    hold: async () => undefined,
+    open: (context) => openPostgres(url, context),
   };
-  await recordHost();
-  const facts = {
-    release: lockholmVersion(),
-    host: hostname(),
-    folder: data,
-    isPlainHttp: tlsCert === null && !isLoopback(widestHost(settings)),
-  };
-  /** `LeaderJobs` replaces `work`, which has members while this node runs the jobs. */
-  const report = { work: (): Pick<NodeFacts, 'jobs' | 'orders'> => ({}) };
-  const election = new Election({
-    node: name,
-    rows,
-    store,
-    leadership,
-    clock,
-    log,
-    databaseTime: () => postgres.now(),
-    facts: () => ({ ...facts, ...report.work() }),
-  });
-  closing.defer(() => election.stop());
-  await election.start();
-  return { name, election, report, recordHost };
 }
 
-export type JoinedNode = NonNullable<Awaited<ReturnType<typeof joinNodes>>>;
-
-/** `joined` and `history` are undefined for a server on SQLite. */
-export type JoinedFront = OpenFront & {
-  readonly joined: JoinedNode | undefined;
-  readonly history: NodeHistory | undefined;
-};
+async function openPostgres(
+  url: string,
+  { settings, live, log, closing }: StartContext,
+): Promise<OpenDatabase> {
+  const { data } = settings;
+  const postgres = closing.adopt(await connectToPostgres(url, settings, log), (open) => open.close());
+  await convertTreeHeads(data);
+  // The generation of the seal is known only once the domain state is loaded.
+  let sealGeneration: number | undefined;
+  let gap: Gap | null = null;
+  const rotating: RotatingNode = {
+    postgres,
+    waitingFor: (reason) => waitingFor(reason, settings, log),
+    fenceSeal(generation) {
+      sealGeneration = generation;
+    },
+  };
+  return {
+    store: postgres,
+    node: newNodeName(),
+    leader: new Leadership(),
+    journalStore: new PostgresJournalStore(postgres),
+    journalFence: () => endedSeal(sealGeneration),
+    offerJournal: (journal) => offerJournal(journal, data, closing),
+    guardCommits(journalled) {
+      const commits = new NodeCommits(journalled, tables, () => live.current.backupOutage === 'refuse');
+      return { commits, store: fenceCommits(fenceSeal(commits.store, () => sealGeneration)) };
+    },
+    onFailure: (halt) => void postgres.failed.then(halt),
+    lockRotation: (seal) => lockRotation(rotating, seal, closing),
+    async admit(front, wasServing) {
+      gap = await passGate(front, postgres, wasServing);
+      await refuseEarlierRows(postgres, 'the database');
+      await checkLastCommit(data, postgres.gate);
+    },
+    fenceSeal: rotating.fenceSeal,
+    async importSegmentFiles(front) {
+      // A node reads only the files of the restore that has filled its database.
+      if (!front.isRestored || !existsSync(journalPath(data))) return;
+      await importSegmentFiles(front, bundlesInDatabase(postgres.database), undefined);
+      await rm(nodePath(data), { force: true });
+      await rm(journalPath(data), { recursive: true });
+    },
+    followOthers(freshRows, rows, domain) {
+      const report = (error: Error) =>
+        log.warn('the states of rows could not be read from the audit log', { error });
+      closing.defer(followJournal(freshRows, rows, report));
+      domain.watchEpoch(rows);
+    },
+    shareSettings: (rows, ownRoots) => SharedSettings.open(live, rows, ownRoots, log),
+    rotation: rotationAmongNodes(rotating),
+    join: (front, backup) => joinNodes(front, { url, postgres, gap, backup }),
+  };
+}

@@ -10,13 +10,13 @@ import { operatorService } from '../operator/service.ts';
 import { cloudHsmService, hsmStatus } from '../services/cloudhsm/index.ts';
 import { kmsService } from '../services/kms/index.ts';
 import { s3Service } from '../services/s3/index.ts';
-import type { MonitoredFront } from './monitoring.ts';
+import type { MonitoredFront } from './stages.ts';
 
 /** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */
 type Endpoints = Pick<ServerFacts, 'endpoint' | 'remoteEndpoint' | 'adminEndpoint' | 'region'>;
 
 export async function startOperator(front: MonitoredFront, endpoints: Endpoints): Promise<Service> {
-  const { rows, engine, clock, audit, host, jobs, tree, joined } = front;
+  const { rows, engine, clock, audit, host, jobs, tree, membership } = front;
   const server = await serverFacts(front, endpoints);
   const cloudHsm = await host.use(cloudHsmService);
   const { keyStores } = await host.use(kmsService);
@@ -33,9 +33,9 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
     hsms: () => hsmStatus({ cloudHsm, keyStores, clusterBackups: cloudHsm.clusterBackups }),
     engines: () => front.watch.states(),
   };
-  const custody = await startCustody({ ...front, isNode: joined !== undefined }, server);
+  const custody = await startCustody({ ...front, isNode: membership.isNode }, server);
   return operatorService(parts, [
-    ...operatorSubsystem.operatorOperations({ ...front, parts, custody }),
+    ...operatorSubsystem.operatorOperations({ ...front, parts, custody, hasHistory: membership.hasHistory }),
     ...[...host.running, ...front.others].flatMap(({ definition, started }) =>
       definition.operatorOperations(started),
     ),
@@ -43,7 +43,7 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
 }
 
 async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise<ServerFacts> {
-  const { settings, live, postgres, databaseSpace } = front;
+  const { settings, live } = front;
   const { s3 } = await front.host.use(s3Service);
   return {
     ...endpoints,
@@ -56,8 +56,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     facts: () => live.current.facts,
     access: () => ({ ...live.current, dev: front.custodians.isDev }),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
-    node: front.joined,
-    database: postgres && databaseSpace && { name: postgres.database.name, space: databaseSpace },
+    ...front.databaseWatch.facts,
     problems: () => front.monitor.inspect(),
     certificates: () => front.trust.entries(),
     diskProblem: () => front.disks.problem ?? s3.disk.problem,

@@ -1,4 +1,3 @@
-/** The differences of a front that is one node of several: docs/operate/several-nodes.md. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../base/log.ts';
 import { isOutage } from '../../base/outage.ts';
@@ -78,14 +77,4 @@ export async function waitForDatabase(
 export async function waitForRestore(postgres: PostgresStore | undefined, settings: Settings, log: Log) {
   using waiting = waitingFor(AWAITS_RESTORE, settings, log);
   while (await awaitsRestore(settings.data, postgres?.database)) await waiting.pause();
-}
-
-/** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */
-export function refusedServices({ store, objects, volumeHost }: Settings): ReadonlyMap<string, string> {
-  const refused = new Map<string, string>();
-  if (store === null) return refused;
-  if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
-  if (volumeHost === null)
-    for (const name of ['ec2', 'ebs']) refused.set(name, 'On nodes without the setting --volume-host');
-  return refused;
 }

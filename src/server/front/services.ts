@@ -4,15 +4,16 @@ import { erasureFailedPath } from '../../base/files/data-files.ts';
 import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
 import { Activation } from '../backup/restore/activation.ts';
-import { endRestore, finishRestore } from '../backup/restore/finish.ts';
+import { finishRestore } from '../backup/restore/finish.ts';
 import { isRestoredCopy, Suspension } from '../backup/restore/suspension.ts';
+import type { BoundBackup } from '../backup/start.ts';
 import { bindBackup } from '../backup/start.ts';
 import { HandOver } from '../backup/stop/hand-over.ts';
 import { hasRefusedRows } from '../log/operations/refused-rows.ts';
 import { openServerTree } from '../log/tree/open.ts';
 import { withDefinitions } from '../operator/subsystems.ts';
-import { restoreAuthority } from '../operator/tls/stored-authority.ts';
 import { startOrders } from '../orders/index.ts';
+import type { RetentionRules } from '../platform/audit/retention.ts';
 import { createEraser } from '../platform/database/eraser.ts';
 import { countIfNew } from '../platform/database/recount.ts';
 import { ClockGuard } from '../platform/jobs/clock-guard.ts';
@@ -25,48 +26,48 @@ import { cloudHsmService } from '../services/cloudhsm/index.ts';
 import { ec2Service } from '../services/ec2/index.ts';
 import { services } from '../services/index.ts';
 import { kmsService } from '../services/kms/index.ts';
-import { identityForHosts, useHosts } from './hosts.ts';
-import type { JoinedFront } from './node.ts';
+import { useHosts } from './hosts.ts';
 import { openPipeline } from './pipeline.ts';
-import { refusedServices } from './postgres.ts';
+import type { Base, Hosts, JoinedFront, ServingFront } from './stages.ts';
 
 /** Starts the services, backups and jobs. A pending restore is completed before any of them is used. */
-export async function startServices(front: JoinedFront, hsmHost: HsmHosts, localVolumes: VolumeClient) {
-  const { settings, live, log, rows, freshRows, joined } = front;
+export async function startServices(
+  front: JoinedFront,
+  hsmHost: HsmHosts,
+  localVolumes: VolumeClient,
+): Promise<ServingFront> {
+  const { log, rows, freshRows, membership } = front;
   const suspension = new Suspension(rows);
   using activation = new Activation({ ...front, suspension });
   const base = await openBase(front, suspension, useHosts(front, hsmHost, localVolumes));
   const host = await startHost(base, activation);
   // A disk that is full must not stop the start, and the next one counts again.
   await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
-  front.retention.isPaused = async () =>
-    suspension.isAnySuspended() ||
-    base.handOver.isPaused ||
-    // The journal was opened with the given retention, before the approved or shared one was known.
-    live.own.journalRetentionDays !== live.current.journalRetentionDays ||
-    (await base.guard.check(front.clock.now())) !== undefined;
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   const { attachments } = await host.use(ec2Service);
-  const backup = await bindBackup({ ...base, host, clusters, attachments });
-  const identity = await identityForHosts(settings, rows);
+  const backup = await bindBackup({ ...base, postgres: membership.postgres, host, clusters, attachments });
+  front.retention.begin(retentionRules(base, backup));
+  const identity = await membership.identityForHosts();
   const outside = { backup, openHosts: () => base.openHosts(identity) };
   const backups = { ...backup, goLive: () => activation.activate(outside) };
 
   const others = withDefinitions({
-    seal: startSeal({ ...base, isRestoredCopy: () => isRestoredCopy(rows) }, activation.whileLeading),
+    seal: startSeal(
+      { ...base, sealChanges: membership.sealChanges, isRestoredCopy: () => isRestoredCopy(rows) },
+      activation.whileLeading,
+    ),
     log: base,
     backup: backups,
-    orders: await startOrders({ ...base, host }),
+    orders: await startOrders({ ...base, archives: base.databaseWatch.archives, host }),
   });
 
   activation.whileLeading(
     base.jobs.work({
       ...base,
-      // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
-      owner: joined === undefined ? front.node : 'leader',
+      owner: membership.jobOwner,
       handlers: jobsOf([...others, ...host.running]),
       isCompared: backup.isCompared,
-      beforeRun: base.catchUp?.run,
+      beforeRun: base.databaseWatch.catchUp,
       log: (event, facts) => log.warn(event, facts),
     }),
   );
@@ -76,16 +77,28 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
   if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(front.clock.now());
   // From here on the server acts on what it reads, so a refused row is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
-  await activation.begin(outside, joined !== undefined);
+  await activation.begin(outside, membership.isNode);
   return { ...base, host, others, backups };
 }
 
-/** The front once its services run. `others` are the subsystems that are not services. */
-export type ServingFront = Awaited<ReturnType<typeof startServices>>;
+function retentionRules(base: Base, backup: BoundBackup): RetentionRules {
+  const { live, clock, guard, suspension, handOver, freshRows, tree } = base;
+  const isPaused = async (): Promise<boolean> =>
+    suspension.isAnySuspended() ||
+    handOver.isPaused ||
+    // The journal was opened with the given retention, before the approved or shared one was known.
+    live.own.journalRetentionDays !== live.current.journalRetentionDays ||
+    (await guard.check(clock.now())) !== undefined;
+  return {
+    days: async () => ((await isPaused()) ? undefined : live.current.journalRetentionDays || undefined),
+    neededIndex: () => Math.min(freshRows.neededIndex, tree.needed, backup.neededIndex()),
+    announce: base.announceExpiry,
+  };
+}
 
 /** Adds the parts that services and other subsystems share. */
-async function openBase(front: JoinedFront, suspension: Suspension, hosts: ReturnType<typeof useHosts>) {
-  const { settings, log, store, rows, audit, joined } = front;
+async function openBase(front: JoinedFront, suspension: Suspension, hosts: Hosts): Promise<Base> {
+  const { settings, log, store, rows, audit, membership } = front;
   const eraser = createEraser(store, erasureFailedPath(settings.data), (event, facts) =>
     log.warn(event, facts),
   );
@@ -102,28 +115,26 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Retur
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
-    tree: await openServerTree(front),
-    jobs: new LeaderJobs(joined),
+    ...(await openServerTree({ ...front, bundles: membership.bundles, backedUp: membership.backedUp })),
+    jobs: new LeaderJobs(membership.heartbeats),
   };
 }
 
-type Base = Awaited<ReturnType<typeof openBase>>;
-
 async function startHost(base: Base, activation: Activation): Promise<ServiceHost> {
-  const { settings, postgres, events, rows, pipeline, restore, joined, authenticator } = base;
+  const { events, rows, pipeline, restore, membership } = base;
   const shared = platformOf(base, activation);
   const host = new ServiceHost({
     services,
     shared,
     events: { ...events, rows, ledger: base.ledger },
     pipeline,
-    refused: refusedServices(settings),
+    refused: membership.refusedServices,
   });
   // A restore needs these two, and the others must not see its rows before it is complete.
   await host.use(kmsService);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {
-    if (joined === undefined) await restoreAuthority(settings.data, rows, authenticator);
+    await membership.restoreFiles();
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
     // A server that keeps its own data may have been handed over, and would then refuse its promotion.
@@ -135,7 +146,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   }
   await base.suspension.load();
   for (const service of services) await host.use(service);
-  if (restore !== undefined) await endRestore(restore, settings.data, postgres?.database);
+  if (restore !== undefined) await membership.endRestore(restore);
   return host;
 }
 
@@ -146,8 +157,6 @@ function platformOf(
   const { rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing } =
     base;
   const {
-    joined,
-    catchUp,
     isSuspended,
     suspension: { isDrill },
   } = base;
@@ -155,11 +164,7 @@ function platformOf(
     ...{ rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing },
     feed: rows,
     ledger: base.ledger,
-    peers: joined &&
-      catchUp && {
-        catchUp: catchUp.run,
-        databaseSpace: base.freeSpace,
-      },
+    peers: base.databaseWatch.peers,
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),
     erase: base.erase,
     backup: { isSuspended, isDrill, withheldMaterial: base.commits.withheldMaterial, mayRemove, isCompared },

@@ -2,11 +2,10 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../base/log.ts';
-import type { CallSeal } from '../../keys/seal/state.ts';
 import { backupTable } from '../backup/record.ts';
 import { isInPlace, readPendingRestore, verifyRestored } from '../backup/restore/pending-restore.ts';
 import { convertSnapshots } from '../convert/earlier-snapshots.ts';
-import { checkRowsAtStart, followJournal } from '../log/check-rows.ts';
+import { checkRowsAtStart } from '../log/check-rows.ts';
 import { openCustodians } from '../operator/custodians/start.ts';
 import type { Audit, StartupRecovery } from '../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
@@ -14,15 +13,18 @@ import { openRows } from '../platform/database/rows.ts';
 import { Domain } from '../seal/domain-keys/domain.ts';
 import { reloadingEngine } from '../seal/domain-keys/reloading-engine.ts';
 import { domainRow } from '../seal/domain-keys/state-row.ts';
-import { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { importSegmentFiles } from './convert.ts';
+import type { OpenDatabase } from './deployment.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
-import type { StoreAndJournal } from './store-and-journal.ts';
+import type { Engines, StoreAndJournal, Unsealed } from './stages.ts';
 
 /** Connects the engines. They get the domain state again after a restart, once `unseal` has set `loaded.domain`. */
-export function openEngines({ log, closing }: StartContext, pairs: EnginePairs, { audit }: StoreAndJournal) {
+export function openEngines(
+  { log, closing }: StartContext,
+  pairs: EnginePairs,
+  { audit }: StoreAndJournal,
+): Engines {
   const loaded: { domain?: Domain } = {};
   const { engine, watch } = connectEngines(pairs, {
     sessions: audit.sessions,
@@ -36,10 +38,11 @@ export function openEngines({ log, closing }: StartContext, pairs: EnginePairs, 
 /** Loads the domain state into the engines, and recovers the journal after an unclean shutdown. */
 export async function unseal(
   opening: StartContext,
-  { engine: client, watch, loaded }: ReturnType<typeof openEngines>,
-  { store, tables, postgres, sealFence, audit, events, freshRows, ...storage }: StoreAndJournal,
-) {
-  const { settings, live, log, closing } = opening;
+  { engine: client, watch, loaded }: Engines,
+  { store, tables, audit, events, freshRows, journalStore }: StoreAndJournal,
+  database: OpenDatabase,
+): Promise<Unsealed> {
+  const { settings, log, closing } = opening;
   const parts = { ...events, store, tables, engine: client, dev: settings.dev };
   const domain = closing.adopt(
     new Domain({ ...parts, log: (event, facts) => log.warn(event, facts) }),
@@ -53,10 +56,10 @@ export async function unseal(
   await domain.load();
   // This listener comes first, so that the others can use a new key.
   rows.watch({ name: domainRow.table }, () => domain.refresh());
-  if (postgres !== undefined) sealFence.generation = domain.inForce.sealGeneration;
+  database.fenceSeal(domain.inForce.sealGeneration);
   if (restore !== undefined) await verifyRestored(restore, authenticator);
   const isRestored = restore !== undefined && !isInPlace(restore);
-  await importSegmentFiles({ ...opening, ...storage, postgres, rows, authenticator, isRestored });
+  await database.importSegmentFiles({ ...opening, journalStore, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator, (unchecked) =>
     convertSnapshots({ ...opening, store: unchecked, authenticator, journal: audit.journal }),
@@ -65,21 +68,15 @@ export async function unseal(
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
   await freshRows.open(authenticator);
-  if (postgres !== undefined) {
-    const report = (error: Error) =>
-      log.warn('the states of rows could not be read from the audit log', { error });
-    closing.defer(followJournal(freshRows, rows, report));
-    domain.watchEpoch(rows);
-  }
+  database.followOthers(freshRows, rows, domain);
   const stopLeading = audit.lead(rows);
   closing.defer(stopLeading);
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(freshRows, [backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
-  const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));
-  const roots = sharedSettings === undefined ? ownRoots : sharedSettings.attestationRoots;
-  const custodians = await openCustodians(opening, rows, domain, events, roots);
+  const sharedSettings = await database.shareSettings(rows, ownRoots);
+  const custodians = await openCustodians(opening, rows, domain, events, sharedSettings.attestationRoots);
   const pendingCalls = client.pendingCalls.bind(client);
   return {
     engine,
@@ -111,16 +108,3 @@ function logRecovery({ closedSessions }: StartupRecovery, log: Log): void {
       sessionsClosed: closedSessions.length,
     });
 }
-
-/** `restore`: set if the folder was restored from a backup and the restore is not complete yet. */
-export type Unsealed = Awaited<ReturnType<typeof unseal>>;
-
-/** The front before its services start. `started` is in milliseconds since the epoch. */
-export type OpenFront = StartContext &
-  StoreAndJournal &
-  Unsealed & {
-    readonly seal: CallSeal;
-    readonly started: number;
-    /** On a node, resolves when the repository has every change that calls wait for, or is known to be unavailable. */
-    readonly backedUp: () => Promise<unknown>;
-  };

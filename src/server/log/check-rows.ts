@@ -6,7 +6,6 @@ import { declarationTable } from '../custody/records/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import type { Leader } from '../platform/database/leader.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { FrontRows } from '../platform/database/rows-contract.ts';
 import { settingTable, type Table } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
@@ -27,7 +26,6 @@ const NEEDED_TO_ACCEPT = [
 interface CheckedFront extends StartContext {
   readonly freshRows: FreshRows;
   readonly leader: Leader;
-  readonly postgres: PostgresStore | undefined;
 }
 
 const COMPARE_TICK_MS = 10_000;
@@ -109,8 +107,7 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
 }
 
 /** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
-export async function saveRowStates({ log, freshRows, postgres }: CheckedFront) {
-  if (postgres !== undefined) return;
+export async function saveRowStates({ log, freshRows }: CheckedFront) {
   const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
   await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));
 }

@@ -14,6 +14,7 @@ import { jobTable } from '../platform/jobs/job-record.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { recipientTable } from '../platform/service/custodians/recipients.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
+import type { ApiOf } from '../platform/service/operator/api.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import { accountOperations } from './accounts/index.ts';
@@ -38,6 +39,8 @@ export interface StartedOperator extends WatchedServer {
   readonly custodians: CustodianParts & WatchedServer['custodians'];
   readonly custody: ServerCustody;
   readonly erase: () => Promise<void>;
+  /** Whether the database keeps deleted rows in places that `erase` cannot reach. */
+  readonly hasHistory: boolean;
 }
 
 const operatorOperations = ({
@@ -45,7 +48,7 @@ const operatorOperations = ({
   custodians,
   custody,
   live,
-  postgres,
+  hasHistory,
   rows,
   erase,
   clock,
@@ -53,7 +56,7 @@ const operatorOperations = ({
   getStatus(parts),
   acknowledgeClock(parts),
   reloadSettings(() => live.reload(), custodians.heldBack),
-  eraseStorage(postgres !== undefined, rows, erase, () => clock.now()),
+  eraseStorage(hasHistory, rows, erase, () => clock.now()),
   ...accountOperations(parts),
   describeCustodians(parts),
   reviewAction(parts),

@@ -3,10 +3,7 @@
 import type { DiskSpaceMonitor, FreeSpace } from '../../base/files/disk-space.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
 import type { Pipeline } from '../platform/api/pipeline.ts';
-import type { CatchUp } from '../platform/database/catch-up.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import type { Election } from '../platform/jobs/election.ts';
 import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
 import { isReviewOverdue, listActions } from '../platform/service/custodians/actions.ts';
 import type { Problems } from '../platform/service/problems.ts';
@@ -32,17 +29,26 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly trust: Pick<TrustList, 'api' | 'entries'>;
   readonly custodians: { heldBack(): readonly string[] };
   readonly backups: { differsFromLeader(): Promise<boolean> };
-  /** This member and the following ones are present on a node. */
-  readonly postgres: PostgresStore | undefined;
-  readonly databaseSpace: { readonly free: FreeSpace } | undefined;
-  readonly catchUp: Pick<CatchUp, 'problem'> | undefined;
-  readonly joined: { readonly election: Election } | undefined;
-  readonly sharedSettings: Pick<SharedSettings, 'differing'> | undefined;
+  readonly health: NodeHealth;
+  readonly sharedSettings: Pick<SharedSettings, 'differing'>;
+}
+
+/** What can go wrong among nodes, and between a node and PostgreSQL. A single server has none of it. */
+export interface NodeHealth {
+  databaseProblem(): string | undefined;
+  clockProblem(): string | undefined;
+  leaderProblem(): string | undefined;
+  /** Returns the host and folder of each node that fell silent. */
+  lostNodes(): readonly string[];
+  /** Returns the database's name if its size is neither declared nor measured. */
+  databaseOfUnknownSize(): string | undefined;
+  /** Resolves with the database's name if it replicates asynchronously. */
+  asynchronousDatabase(): Promise<string | undefined>;
 }
 
 interface ServerState {
   readonly overdueReviews: number;
-  readonly isReplicationAsynchronous: boolean;
+  readonly asynchronousDatabase: string | undefined;
   readonly hasOtherBackup: boolean;
 }
 
@@ -51,9 +57,9 @@ const HOW_TO_REPLACE =
 const LOW_BYTES = 50 * 1024 ** 3;
 
 export const serverProblems = {
-  read: async ({ rows, clock, postgres, backups }) => ({
+  read: async ({ rows, clock, health, backups }) => ({
     overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
-    isReplicationAsynchronous: (await postgres?.isReplicationAsynchronous()) ?? false,
+    asynchronousDatabase: await health.asynchronousDatabase(),
     hasOtherBackup: await backups.differsFromLeader(),
   }),
   kinds: {
@@ -72,7 +78,7 @@ export const serverProblems = {
       advice:
         'The server’s output has the cause. Check the database, the network and the password. Do not restart the node: ' +
         'it resumes automatically.',
-      detect: ({ catchUp }) => catchUp?.problem,
+      detect: ({ health }) => health.databaseProblem(),
     },
     ClockOffset: {
       level: 'unready',
@@ -80,7 +86,7 @@ export const serverProblems = {
       summary:
         'The clock of this node differs from that of the database, so it refuses calls and does not lead.',
       advice: 'Find out which of the two is wrong, and synchronise it. The node resumes automatically.',
-      detect: ({ joined }) => joined?.election.clockProblem,
+      detect: ({ health }) => health.clockProblem(),
     },
     JournalUnwritable: {
       level: 'unready',
@@ -135,7 +141,7 @@ export const serverProblems = {
         'No node is known to lead, so rotations, deletions and other background work may have stopped.',
       advice:
         '`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the database.',
-      detect: ({ joined }) => joined?.election.leaderProblem,
+      detect: ({ health }) => health.leaderProblem(),
     },
     ReplicationAsynchronous: {
       level: 'warning',
@@ -144,10 +150,7 @@ export const serverProblems = {
         'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
       advice:
         'Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
-      detect: ({ postgres, live }, state) =>
-        state?.isReplicationAsynchronous && live.current.backup === null
-          ? postgres?.database.name
-          : undefined,
+      detect: ({ live }, state) => (live.current.backup === null ? state?.asynchronousDatabase : undefined),
     },
     NodeLost: {
       level: 'warning',
@@ -156,8 +159,7 @@ export const serverProblems = {
       advice:
         '`lockholm status` names its host and data folder. Start it again, or another in its place. ' +
         'The problem also ends after a day.',
-      detect: ({ joined }) =>
-        listed(joined?.election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':'))),
+      detect: ({ health }) => listed(health.lostNodes()),
     },
     DiskLow: {
       level: 'warning',
@@ -176,8 +178,7 @@ export const serverProblems = {
       advice:
         "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log. " +
         'Nodes measure the disk themselves only if their role has `pg_execute_server_program`.',
-      detect: ({ databaseSpace, postgres }) =>
-        databaseSpace?.free.total === Infinity ? postgres?.database.name : undefined,
+      detect: ({ health }) => health.databaseOfUnknownSize(),
     },
     CertificateRejected: {
       level: 'warning',
@@ -250,7 +251,7 @@ export const serverProblems = {
         'If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct them. ' +
         'Restart each node that still reports this.',
       detect: ({ sharedSettings }, state) =>
-        listed([...(sharedSettings?.differing() ?? []), ...(state?.hasOtherBackup ? ['backup'] : [])]),
+        listed([...sharedSettings.differing(), ...(state?.hasOtherBackup ? ['backup'] : [])]),
     },
     ReviewsOverdue: {
       level: 'warning',

@@ -1,18 +1,16 @@
 /** Legal orders (docs/operate/legal-orders.md). */
 
 import { messageOf } from '../../base/errors.ts';
-import type { FreeSpace } from '../../base/files/disk-space.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import { joinChanges } from '../platform/database/table.ts';
 import type { JobHandler } from '../platform/jobs/job-runner.ts';
 import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
 import { disclosedTable, noticeTable } from '../platform/service/custodians/notices.ts';
 import type { ServiceHost } from '../platform/service/host.ts';
+import type { ApiOf } from '../platform/service/operator/api.ts';
 import type { EventParts } from '../platform/service/server-event.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { kmsService, OrderKeys } from '../services/kms/index.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { archivesInDatabase, archivesInFolder } from './archive-store.ts';
 import { giveNotice } from './notice.ts';
 import { delayOrderNotice } from './operations/delay-order-notice.ts';
 import { describeOrder, listOrderItems, listOrders } from './operations/describe-orders.ts';
@@ -70,24 +68,19 @@ export const ordersSubsystem: Subsystem<OrderParts> = {
   operatorOperations: orderOperations,
 };
 
-interface OrdersStart extends Pick<StartContext, 'settings' | 'clock'>, Pick<OrderParts, 'rows'> {
+interface OrdersStart extends Pick<StartContext, 'clock'>, Pick<OrderParts, 'rows' | 'archives'> {
   readonly events: EventParts;
-  readonly postgres: PostgresStore | undefined;
   readonly host: ServiceHost;
   readonly jobs: LeaderJobs;
-  /** Measures the space that is left for archives in the database. */
-  readonly freeSpace: () => FreeSpace;
 }
 
 /** Call it once all services have started. */
 export async function startOrders(front: OrdersStart): Promise<OrderParts> {
-  const { settings, clock, rows, events, postgres, host, jobs } = front;
+  const { clock, rows, events, archives, host, jobs } = front;
   return {
     ...events,
     rows,
-    archives: postgres
-      ? archivesInDatabase(postgres.database, front.freeSpace)
-      : archivesInFolder(settings.data),
+    archives,
     services: host.running,
     keys: new OrderKeys(await host.use(kmsService), clock),
     progress: jobs.orders,

@@ -19,17 +19,26 @@ import type { SealRotationParts } from './rotation.ts';
 import { hsmFamilies, replaceKeys } from './rotation.ts';
 import { getRotationRecord, recordRotation } from './rotation-record.ts';
 
-interface WaitingStart extends StartContext {
-  readonly seal: CallSeal;
-  readonly postgres: PostgresStore | undefined;
+export interface RotatingNode {
+  readonly postgres: PostgresStore;
+  /** Makes this node's commits require that the generation has not ended. */
+  fenceSeal(generation: number): void;
   /** From the first `pause` until it is disposed, the node reports that it waits, and why. */
   waitingFor(reason: string): Disposable & { pause(): Promise<void> };
 }
 
+/** Keeps other fronts from using the earlier seal during a rotation, and after it. */
+export interface RotationGuard {
+  /** Rejects with StoreError if another front runs. */
+  requireAlone(rows: Rows): Promise<void>;
+  /** Makes the commits of every front fail, unless it has this generation. */
+  endEarlierSeal(generation: number, openRows: () => Promise<Rows>): Promise<void>;
+}
+
 interface RotatingStart
-  extends WaitingStart,
+  extends StartContext,
     Pick<SealRotationParts, 'domain' | 'store' | 'tables' | 'authenticator'> {
-  readonly sealFence: { generation?: number };
+  readonly rotation: RotationGuard;
   readonly audit: Pick<Audit, 'finish' | 'journal'>;
   readonly freshRows: FreshRows;
   /** Ends the leader's work for the journal. */
@@ -62,8 +71,12 @@ const describeWait = (holder: LockHolder | undefined): string =>
       `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
 
 /** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
-export async function lockRotation({ seal, closing, postgres, waitingFor }: WaitingStart): Promise<void> {
-  if (postgres === undefined || !(await seal({ call: 'describe' })).Rotating) return;
+export async function lockRotation(
+  { postgres, waitingFor }: RotatingNode,
+  seal: CallSeal,
+  closing: AsyncDisposableStack,
+): Promise<void> {
+  if (!(await seal({ call: 'describe' })).Rotating) return;
   const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
   const name = `lockholm process ${process.pid} on ${hostname()}`;
@@ -84,11 +97,7 @@ export async function lockRotation({ seal, closing, postgres, waitingFor }: Wait
  * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed node leaves
  * its row, so this waits for the next heartbeat or the end of the lease.
  */
-async function requireNoNodes(
-  rows: Rows,
-  postgres: PostgresStore,
-  { waitingFor }: WaitingStart,
-): Promise<void> {
+async function requireNoNodes(rows: Rows, { postgres, waitingFor }: RotatingNode): Promise<void> {
   const since = await postgres.now();
   using waiting = waitingFor('the rotation of the seal waits to see whether other nodes run');
   for (let now = since; ; now = await postgres.now()) {
@@ -103,12 +112,20 @@ async function requireNoNodes(
   }
 }
 
+export const rotationAmongNodes = (node: RotatingNode): RotationGuard => ({
+  requireAlone: (rows) => requireNoNodes(rows, node),
+  async endEarlierSeal(generation, open) {
+    node.fenceSeal(generation);
+    await endGeneration(await open(), generation - 1);
+  },
+});
+
 /** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   front: RotatingStart,
 ): Promise<readonly string[]> {
-  const { log, postgres, sealFence, audit, freshRows, domain, authenticator, restore } = front;
+  const { log, rotation, audit, freshRows, domain, authenticator, restore } = front;
   const open = () => openRows(domain.guardedStore, authenticator);
   const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
@@ -119,16 +136,13 @@ export async function rotateSeal(
         `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
       );
     const rows = await open();
-    if (postgres !== undefined) await requireNoNodes(rows, postgres, front);
+    await rotation.requireAlone(rows);
     await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
     await front.dropSealedRows(rows);
   }
   await front.stopLeading();
   const finishAudit = async (): Promise<void> => {
-    if (postgres !== undefined) {
-      sealFence.generation = Generation;
-      await endGeneration(await open(), Generation - 1);
-    }
+    await rotation.endEarlierSeal(Generation, open);
     await audit.finish();
     // The entries so far cannot be verified without the former row key.
     await freshRows.log.save();

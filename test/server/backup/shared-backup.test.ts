@@ -200,7 +200,7 @@ function bind(t: TestContext, data: string, backup: string | null, front: object
     leader: { whileLeading: () => ignore },
     handOver: { isPaused: false, onLoad: () => ignore },
     log: { warn: ignore },
-    ...{ closing, tables, audit: { journal: {} }, tree: {}, retention: {}, hsmHost: {} },
+    ...{ closing, tables, audit: { journal: {} }, tree: {}, hsmHost: {} },
     ...front,
   } as never);
 }

@@ -139,11 +139,11 @@ test('all rows are compared at a start, and then once a day', async (t) => {
   assert.deepEqual(compared, [0, DAY_MS]);
 });
 
-test('a single server stores the states of its rows when it stops, but a node leaves that to the leader', async (t) => {
-  for (const postgres of [undefined, {}]) {
-    const log = { hasUnsavedChanges: true, catchUp: async () => undefined, save: t.mock.fn() };
-    await saveRowStates({ freshRows: { log }, postgres } as never);
-    assert.equal(log.save.mock.callCount(), postgres ? 0 : 1);
+test('the states of rows are stored at a stop, if they have changed', async (t) => {
+  for (const hasUnsavedChanges of [true, false]) {
+    const log = { hasUnsavedChanges, catchUp: async () => undefined, save: t.mock.fn() };
+    await saveRowStates({ freshRows: { log } } as never);
+    assert.equal(log.save.mock.callCount(), Number(hasUnsavedChanges));
   }
 });
 

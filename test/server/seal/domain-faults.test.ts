@@ -17,7 +17,7 @@ import {
 } from '../../../src/server/seal/domain-keys/state-row.ts';
 import { fenceSeal } from '../../../src/server/seal/fence.ts';
 import { rotateDomainKey } from '../../../src/server/seal/operations/rotate-domain-key.ts';
-import { recordOpening, rotateSeal } from '../../../src/server/seal/rotate-at-start.ts';
+import { recordOpening, rotateSeal, rotationAmongNodes } from '../../../src/server/seal/rotate-at-start.ts';
 import { getRotationRecord, provesRotation } from '../../../src/server/seal/rotation-record.ts';
 import { accessKeyBinding } from '../../support/bindings.ts';
 import { withFaults } from '../../support/faults.ts';
@@ -217,9 +217,11 @@ async function startRotating(at: typeof site) {
     rotateSeal(rotatingSeal, {
       ...front,
       log: new JsonLog('error', assert.fail),
-      postgres: { now: async () => now },
-      waitingFor: () => ({ pause, [Symbol.dispose]: done }),
-      sealFence: {},
+      rotation: rotationAmongNodes({
+        postgres: { now: async () => now },
+        waitingFor: () => ({ pause, [Symbol.dispose]: done }),
+        fenceSeal: done,
+      } as never),
       audit: { finish: done, journal: { replaceMacs: done, catchUp: done } },
       freshRows: { log: { save: done } },
       stopLeading: done,

@@ -5,8 +5,10 @@ import { startOperator } from '../../support/operator.ts';
 import { describedSeal, slotState } from '../../support/seal.ts';
 import { twoOfThree } from './commands.ts';
 
+const sealChanges = { effects: [], announce: async () => undefined };
 const operator = await startOperator({
-  more: ({ rows, server }) => sealOperations({ rows, seal: server.seal, isRestoredCopy: async () => false }),
+  more: ({ rows, server }) =>
+    sealOperations({ rows, sealChanges, seal: server.seal, isRestoredCopy: async () => false }),
 });
 after(() => operator.stop());
 
@@ -48,6 +50,7 @@ async function effectsOf(
 ) {
   const parts = {
     rows: operator.rows,
+    sealChanges,
     seal: describedSeal('seal', { Slots }),
     isRestoredCopy: async () => isCopy,
   };

@@ -20,6 +20,15 @@ const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
 /** This setting names a file, so its content is approved. */
 const ROOTS = 'attestation-roots';
 
+export interface OpenCustodians extends CustodianParts {
+  /** Returns the names of the given settings that are not applied. */
+  heldBack(): readonly string[];
+  /** Journals those settings. */
+  recordHeldBack(): Promise<void>;
+  /** The roots in force, in PEM. Undefined stands for the default ones, and null for none. */
+  readonly attestationRoots: string | null | undefined;
+}
+
 /**
  * Replaces the settings that need approval with their approved values. It does not refuse to start, because only a
  * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back. `roots`
@@ -31,7 +40,7 @@ export async function openCustodians(
   domain: Domain,
   events: EventParts,
   roots: string | undefined,
-) {
+): Promise<OpenCustodians> {
   const rootsHash = roots === undefined ? null : `sha256:${hash('sha256', roots, 'hex')}`;
   const adoptions = new TaskQueue();
   let approved: JsonObject | undefined;

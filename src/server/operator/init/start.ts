@@ -3,8 +3,6 @@
 import type { Region } from '../../../base/ids.ts';
 import type { Suspension } from '../../backup/restore/suspension.ts';
 import type { Pipeline } from '../../platform/api/pipeline.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
-import { withRowLock } from '../../platform/database/row-lock.ts';
 import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import { noHistory, storedHistory } from '../../platform/service/init/history.ts';
@@ -21,22 +19,16 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
   readonly region: Region;
   readonly custodians: GateParts;
   readonly suspension: Pick<Suspension, 'accounts'>;
-  readonly postgres: PostgresStore | undefined;
-  readonly node: string;
+  /** Runs `work` while no other node runs work under the same lock. */
+  exclusively(lock: string, work: () => Promise<void>): Promise<void>;
 }
 
 /** Creates the resources in the init file, if there is one, through the request pipeline. Rejects with InitError. */
 export async function applyInitFile(front: InitStart): Promise<void> {
-  const {
-    settings: { init },
-    postgres,
-    rows,
-    node,
-  } = front;
+  const { init } = front.settings;
   if (init === null) return;
   // Custodians may be established while a node waits, so it looks for them once it has the lock.
-  const apply = () => applyIfAllowed(init, front);
-  await (postgres === undefined ? apply() : withRowLock(rows, 'init-lock', node, apply));
+  await front.exclusively('init-lock', () => applyIfAllowed(init, front));
 }
 
 async function applyIfAllowed(file: string, front: InitStart): Promise<void> {

@@ -2,17 +2,18 @@
 
 import type { LeaderWork } from '../database/leader.ts';
 import type { JobStatus, NodeFacts } from '../database/nodes.ts';
-import type { Election } from './election.ts';
 import type { JobRunnerOptions } from './job-runner.ts';
 import { JobRunner } from './job-runner.ts';
 
 type Work = Pick<NodeFacts, 'jobs' | 'orders'>;
 type OrderProgress = NonNullable<Work['orders']>[string];
 
-/** The election of a node, and its contribution to the node's heartbeats. */
-interface Heartbeats {
-  readonly election: Pick<Election, 'roster'>;
-  readonly report: { work(): Work };
+/** Carries the state of the jobs from the leader to the other nodes. */
+export interface Heartbeats {
+  /** Adds the result of `work` to each later heartbeat of this node. */
+  include(work: () => Work): void;
+  /** Returns what the leader's last heartbeat said, if there is one. */
+  ofLeader(): Work | undefined;
 }
 
 const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
@@ -20,16 +21,15 @@ const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
 export class LeaderJobs {
   /** The state of this process's productions of legal orders, by order. It is cleared when a term begins. */
   readonly orders = new Map<string, OrderProgress>();
-  readonly #node: Heartbeats | undefined;
+  readonly #heartbeats: Heartbeats;
   #runner: JobRunner | undefined;
   #wake: (() => void) | undefined;
 
-  /** `node` is undefined if the database has only one server. */
-  constructor(node: Heartbeats | undefined) {
-    this.#node = node;
-    if (node !== undefined)
-      node.report.work = () =>
-        this.#runner ? { jobs: this.#runner.status(), orders: Object.fromEntries(this.orders) } : {};
+  constructor(heartbeats: Heartbeats) {
+    this.#heartbeats = heartbeats;
+    heartbeats.include(() =>
+      this.#runner ? { jobs: this.#runner.status(), orders: Object.fromEntries(this.orders) } : {},
+    );
   }
 
   /** Returns the leader's work, which has a new runner for each term. */
@@ -60,6 +60,6 @@ export class LeaderJobs {
   }
 
   get #leader(): Work | undefined {
-    return this.#node?.election.roster.leader?.value;
+    return this.#heartbeats.ofLeader();
   }
 }

@@ -21,20 +21,25 @@ import {
 } from '../../platform/service/operator/operation.ts';
 import { hsmFamilies } from '../rotation.ts';
 
+/** What a change of the seal involves beyond this front. */
+export interface SealChanges {
+  /** Sentences that are added to the description of each change. */
+  readonly effects: readonly string[];
+  /** Shows the changed seal to the custody reports of all nodes. */
+  announce(): Promise<void>;
+}
+
 export interface SealParts {
   readonly seal: CallSeal;
   readonly rows: Rows;
-  /** Present on a node. `recordHost` shows its seal to the custody reports of all nodes. */
-  readonly joined?: { recordHost(): Promise<void> } | undefined;
+  readonly sealChanges: SealChanges;
   /** Whether the server was restored from a backup, and has not been promoted. */
   isRestoredCopy(): Promise<boolean>;
 }
 
 const MAX_SLOTS = 8;
-const ONLY_WRITTEN =
-  'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
-export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: SealParts) {
+export function sealOperations({ seal, rows, sealChanges, isRestoredCopy }: SealParts) {
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
     // A drill may share its seal with the real server, and may have older rules.
@@ -45,7 +50,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
     const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;
     const removals = state.RemovedSlots.filter(({ Id, Kind }) => Id === slot || Kind === slot).length;
     return {
-      effects: node === undefined ? effects : [...effects, ONLY_WRITTEN],
+      effects: [...effects, ...sealChanges.effects],
       accounts: 'all',
       boundTo: [removals],
     };
@@ -57,7 +62,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       await seal({ call: 'prepare', ...change });
       await call.commit({});
       const state = await seal({ call: 'apply' });
-      await node?.recordHost();
+      await sealChanges.announce();
       return state;
     });
   return [

@@ -1,0 +1,75 @@
+/**
+ * Everything that differs between a single server and one node of several.
+ *
+ * main.ts chooses once between single-server.ts and node.ts. The rest of the front calls this interface, and
+ * does not ask which it is. The interface unfolds with the start, so that no method can be called before what
+ * it needs exists: a `Deployment` opens an `OpenDatabase`, and joining that gives a `Membership`.
+ * See docs/internals/decisions/one-server-or-a-node.md.
+ */
+
+import type { HostClient } from '../../keys/hsm-host/client.ts';
+import type { CallSeal } from '../../keys/seal/state.ts';
+import type { RolledBackError } from '../backup/errors.ts';
+import type { Backup } from '../backup/write/backup.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import type { BlockJournal } from '../platform/audit/journal/journal.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
+import type { RowState, Store } from '../platform/database/contract.ts';
+import type { Leadership } from '../platform/database/leader.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { Domain } from '../seal/domain-keys/domain.ts';
+import type { RotationGuard } from '../seal/rotate-at-start.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import type { ConvertingFront } from './convert.ts';
+import type { Membership } from './membership.ts';
+import type { CommonSettings, Engines, OpenFront, Opening, StoreAndJournal } from './stages.ts';
+
+export interface Deployment {
+  /** Returns the clients for the HSM hosts on this machine. `request` asks the supervisor for a socket. */
+  localHsmHosts(request: () => void): readonly HostClient[];
+  /** Calls `request`, which starts the volume host on this machine, if there may be one. */
+  requestLocalVolumeHost(request: () => void): void;
+  /** Resolves when opening the database is worth a try. */
+  awaitDatabase(wasServing: boolean): Promise<void>;
+  /** Whether another front should try again after this error of the start. */
+  isWorthRetrying(error: unknown, wasServing: boolean): boolean;
+  /** Called if the data is behind its backup repository. Resolves when the next front can start. */
+  hold(error: RolledBackError, wasServing: boolean, halt: (error: Error) => Promise<void>): Promise<void>;
+  /** The data folder MUST be locked. The context's `closing` closes the database. */
+  open(context: StartContext): Promise<OpenDatabase>;
+}
+
+/** The start calls these methods in the order in which they are declared. */
+export interface OpenDatabase {
+  /** The store without any wrapper. */
+  readonly store: Store;
+  /** This front's name in the journal. */
+  readonly node: string;
+  readonly leader: Leadership;
+  readonly journalStore: JournalStore;
+  /** Returns the condition that `fenceSeal` puts on the journal's batches, if any. */
+  journalFence(): RowState | undefined;
+  offerJournal(journal: BlockJournal): Promise<StoreAndJournal['journalOperation']>;
+  /** Wraps the store, so that it tracks what the backup lacks, and refuses a former leader or seal. */
+  guardCommits(journalled: Store): Pick<StoreAndJournal, 'commits' | 'store'>;
+
+  /** Calls `halt` if the database fails for good. */
+  onFailure(halt: (error: Error) => void): void;
+  /** If the seal is being rotated, waits until no other front does that. */
+  lockRotation(seal: CallSeal): Promise<void>;
+  /** Resolves when the database is known to have everything that this front has seen of it. */
+  admit(front: Opening & StoreAndJournal & Engines, wasServing: boolean): Promise<void>;
+
+  /** From now on, commits fail once another front has ended this generation of the seal. */
+  fenceSeal(generation: number): void;
+  /** Moves the segment files of an earlier release, or of a restore, into the journal's store. */
+  importSegmentFiles(front: ConvertingFront): Promise<void>;
+  /** Keeps the cached rows and the domain state up to date with the changes of other fronts. */
+  followOthers(freshRows: FreshRows, rows: FrontRows, domain: Domain): void;
+  /** `ownRoots` are the attestation roots that this front was given, in PEM. */
+  shareSettings(rows: FrontRows, ownRoots: string | undefined): Promise<CommonSettings>;
+  readonly rotation: RotationGuard;
+
+  /** `backup` resolves once the services have started, or with undefined if they fail or have none. */
+  join(front: OpenFront, backup: Promise<Backup | undefined>): Promise<Membership>;
+}

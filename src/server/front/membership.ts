@@ -1,0 +1,91 @@
+/** The last part of `Deployment`: what differs between a single server and a node once rows can be read. */
+
+import type { Call } from '../../base/aws/call.ts';
+import type { FreeSpace } from '../../base/files/disk-space.ts';
+import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
+import type { VolumeClient } from '../../keys/volume-host/client.ts';
+import type { PendingRestore } from '../backup/restore/pending-restore.ts';
+import type { BundleStore } from '../log/tree/bundle-store.ts';
+import type { prepareClients } from '../operator/accounts/first-account.ts';
+import type { ServerFacts } from '../operator/parts.ts';
+import type { NodeHealth } from '../operator/problems.ts';
+import type { ArchiveStore } from '../orders/archive-store.ts';
+import type { PipelineCall } from '../platform/api/call.ts';
+import type { PostgresAddress } from '../platform/database/postgres/address.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { RowSpace } from '../platform/database/row-space.ts';
+import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
+import type { Peers } from '../platform/service/platform.ts';
+import type { SealChanges } from '../seal/operations/seal.ts';
+
+/** A front's place among those that use its database. A single server is the only member. */
+export interface Membership {
+  /** A fact for the custody report and for backups. The front passes it on, and decides nothing by it. */
+  readonly isNode: boolean;
+  /** For `bindBackup` only, which still chooses its writer itself. */
+  readonly postgres: PostgresStore | undefined;
+  /** The address whose certificates the trust list watches, if the database is reached over a network. */
+  readonly databaseAddress: PostgresAddress | undefined;
+  /** Whether the database keeps deleted rows in places that the server cannot erase. */
+  readonly hasHistory: boolean;
+  /** The name in which jobs are leased. */
+  readonly jobOwner: string;
+  readonly heartbeats: Heartbeats;
+  readonly bundles: BundleStore;
+  readonly sealChanges: SealChanges;
+  /** The services that cannot run here, by name, each with the condition under which it is refused. */
+  readonly refusedServices: ReadonlyMap<string, string>;
+  /** Resolves when a failover of the database can no longer undo, unnoticed, a change that calls wait for. */
+  backedUp(): Promise<unknown>;
+  /** Returns the number of members that were alive at the last heartbeat. */
+  countAlive(): number;
+  /** Runs `work` while no other member runs work under the same lock. */
+  exclusively(lock: string, work: () => Promise<void>): Promise<void>;
+
+  /** Chooses the volume host. Nothing connects before `HostLinks.open`. */
+  linkHosts(hsmHost: HsmHosts, localVolumes: VolumeClient): HostLinks;
+  /** Returns the identity by which hosts tell this server from others, and from a restored copy of it. */
+  identityForHosts(): Promise<string>;
+  /** Starts measuring the database and following its changes, until the front closes. */
+  watchDatabase(): Promise<DatabaseWatch>;
+  /** Writes the files that a restored data folder lacks, from its rows. */
+  restoreFiles(): Promise<void>;
+  /** Records that the restore is complete. */
+  endRestore(restore: PendingRestore): Promise<void>;
+  /** Called if the services did not start, so that the next front can be held instead of failing again. */
+  noteFailedStart(error: unknown): Promise<void>;
+  /** Keeps enough disk space reserved for the next start, until the front closes. */
+  reserveStartSpace(): void;
+  /** Writes the credentials and profiles for clients on this machine, where the deployment has any. */
+  prepareClients(parts: Parameters<typeof prepareClients>[0]): Promise<void>;
+
+  /** On the path of every call. Throws if this member may not serve it. */
+  checkCall(call: Pick<Call, 'caller'>): void;
+  /** On the path of every call. Returns a promise only if the answer has to wait. */
+  beforeAnswer(call: PipelineCall): Promise<void> | undefined;
+}
+
+export interface HostLinks {
+  readonly volumeHost: VolumeClient;
+  /** Connects to the hosts of HSMs and of volumes. */
+  open(identity: string): void;
+}
+
+/** The space in the database, and its changes. */
+export interface DatabaseWatch {
+  /** Reads the commits of other nodes. A single server has no such step, so that its calls await nothing. */
+  readonly catchUp: (() => Promise<void>) | undefined;
+  /** The services' view of the other nodes. */
+  readonly peers: Peers | undefined;
+  readonly health: NodeHealth;
+  /** What `lockholm status` reports about nodes and their database. */
+  readonly facts: Pick<ServerFacts, 'node' | 'database'>;
+  /** The archives of legal orders. */
+  readonly archives: ArchiveStore;
+  readonly rowSpace: ConstructorParameters<typeof RowSpace>[0];
+  journalSpace(): FreeSpace;
+  /** Whether the journal's last write failed because a disk of this machine is full. */
+  isJournalDiskFull(): boolean;
+  /** Returns the space on each disk that the server writes to. An unknown size is infinite. */
+  measureDisks(): readonly (FreeSpace & { readonly id: string })[];
+}

@@ -1,0 +1,210 @@
+/** Makes a front one node of several: docs/internals/decisions/several-nodes.md. */
+
+import { hostname } from 'node:os';
+import type { Call } from '../../base/aws/call.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { serverIdentity } from '../../keys/hsm-host/preshared-key.ts';
+import { OutdatedError, RolledBackError } from '../backup/errors.ts';
+import { FOREIGN_POINT, holdForRepository } from '../backup/recover/reconciler.ts';
+import { endRestore } from '../backup/restore/finish.ts';
+import type { Backup } from '../backup/write/backup.ts';
+import { mayHaveChanged } from '../backup/write/commit-tracker.ts';
+import { recordNodeHost } from '../custody/collect/node-hosts.ts';
+import type { Gap } from '../log/history/gaps.ts';
+import { commitsForHosts } from '../log/host-commits.ts';
+import { ensureIdentity } from '../log/identity.ts';
+import { bundlesInDatabase } from '../log/tree/bundle-store.ts';
+import { ensureFirstAccount } from '../operator/accounts/first-account.ts';
+import { machineOf } from '../operator/custody/machine.ts';
+import { archivesInDatabase } from '../orders/archive-store.ts';
+import { CatchUp } from '../platform/database/catch-up.ts';
+import { StoreError } from '../platform/database/contract.ts';
+import type { NodeFacts } from '../platform/database/nodes.ts';
+import { isAlive } from '../platform/database/nodes.ts';
+import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
+import { DatabaseSpace } from '../platform/database/postgres/space.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import { withRowLock } from '../platform/database/row-lock.ts';
+import { Election } from '../platform/jobs/election.ts';
+import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
+import { widestHost } from '../settings/console.ts';
+import type { Settings } from '../settings/settings.ts';
+import { restart, watchGate } from './gate.ts';
+import { remoteVolumeHost } from './hosts.ts';
+import type { DatabaseWatch, Membership } from './membership.ts';
+import type { OpenFront } from './stages.ts';
+
+/** What a node has from the steps before it joins. */
+export interface NodeStart {
+  readonly url: string;
+  readonly postgres: PostgresStore;
+  /** The loss that the gate has found, if it has yet to be journalled. */
+  readonly gap: Gap | null;
+  readonly backup: Promise<Backup | undefined>;
+}
+
+interface Announced {
+  readonly election: Election;
+  readonly heartbeats: Heartbeats;
+  /** Shows this node's machine and seal to the custody reports of all nodes. */
+  recordHost(): Promise<void>;
+}
+
+const ONLY_WRITTEN =
+  'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
+
+export async function joinNodes(
+  front: OpenFront,
+  { url, postgres, gap, backup }: NodeStart,
+): Promise<Membership> {
+  const { settings, log, rows, commits, tables } = front;
+  await ensureFirstAccount(rows, front.events);
+  const { election, heartbeats, recordHost } = await announce(front, postgres);
+  const backedUp = async () => (await backup)?.save();
+  const history = await watchGate({ ...front, election, backedUp }, postgres, gap);
+  return {
+    isNode: true,
+    postgres,
+    databaseAddress: parsePostgresUrl(url),
+    hasHistory: true,
+    // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
+    jobOwner: 'leader',
+    heartbeats,
+    bundles: bundlesInDatabase(postgres.database),
+    sealChanges: { effects: [ONLY_WRITTEN], announce: recordHost },
+    refusedServices: refusedServices(settings),
+    backedUp,
+    countAlive() {
+      const { nodes, time } = election.roster;
+      return nodes.filter(({ value }) => isAlive(value, time)).length;
+    },
+    exclusively: (lock, work) => withRowLock(rows, lock, front.node, work),
+    linkHosts(hsmHost, localVolumes) {
+      const lastCommits = commitsForHosts(postgres, rows);
+      const remoteVolumes = remoteVolumeHost(settings, rows, lastCommits, log);
+      return {
+        volumeHost: remoteVolumes?.client ?? localVolumes,
+        open(identity) {
+          hsmHost.open(identity, lastCommits);
+          remoteVolumes?.open(identity);
+        },
+      };
+    },
+    async identityForHosts() {
+      const identity = await ensureIdentity(rows);
+      return serverIdentity(`${identity.server}\0${identity.log}`);
+    },
+    watchDatabase: () => watchPostgres(front, postgres, election),
+    endRestore: (restore) => endRestore(restore, settings.data, postgres.database),
+    async noteFailedStart(error) {
+      if (error instanceof RolledBackError)
+        await holdForRepository(postgres.database, error.newestPoint.number);
+      else if (error instanceof OutdatedError && front.domain.inForce.rulesSerial > 0) {
+        await holdForRepository(postgres.database, FOREIGN_POINT);
+        await restart(log, error.message);
+      }
+    },
+    // A node keeps nothing on its disk.
+    restoreFiles: async () => undefined,
+    reserveStartSpace: () => undefined,
+    prepareClients: async () => undefined,
+    checkCall: (call) => requireRightClock(call, election),
+    // A node remembers each change to a key or a right before it acknowledges one, so that a failover cannot
+    // undo it unnoticed.
+    beforeAnswer(call) {
+      const saving = commits.beforeAnswer(call);
+      if (!history.isUndecided || !mayHaveChanged(call, tables)) return saving;
+      return Promise.resolve(saving).then(history.decide);
+    },
+  };
+}
+
+/** Announces this node, and lets it lead until the front stops. */
+async function announce(front: OpenFront, postgres: PostgresStore): Promise<Announced> {
+  const { settings, seal, clock, log, closing, store, rows, domain } = front;
+  const { node: name, leader: leadership } = front;
+  const { data, tlsCert } = settings;
+  const recordHost = async (): Promise<void> => {
+    const machine = await machineOf(
+      { data, seal, endpoint: () => '' },
+      widestHost(settings),
+      settings.recoveryFolder,
+    );
+    await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
+  };
+  await recordHost();
+  const facts = {
+    release: lockholmVersion(),
+    host: hostname(),
+    folder: data,
+    isPlainHttp: tlsCert === null && !isLoopback(widestHost(settings)),
+  };
+  let ownWork: (() => Pick<NodeFacts, 'jobs' | 'orders'>) | undefined;
+  const election = new Election({
+    node: name,
+    rows,
+    store,
+    leadership,
+    clock,
+    log,
+    databaseTime: () => postgres.now(),
+    facts: () => ({ ...facts, ...ownWork?.() }),
+  });
+  closing.defer(() => election.stop());
+  await election.start();
+  const heartbeats: Heartbeats = {
+    include(work) {
+      ownWork = work;
+    },
+    ofLeader: () => election.roster.leader?.value,
+  };
+  return { election, heartbeats, recordHost };
+}
+
+async function watchPostgres(
+  front: OpenFront,
+  postgres: PostgresStore,
+  election: Election,
+): Promise<DatabaseWatch> {
+  const { live, log, closing, rows } = front;
+  const { database } = postgres;
+  const space = closing.use(new DatabaseSpace(database, () => live.current.storeSize));
+  await space.measure();
+  const free = () => space.free;
+  const catchUp = closing.adopt(new CatchUp(rows, log), (open) => open.stop());
+  return {
+    catchUp: catchUp.run,
+    peers: { catchUp: catchUp.run, databaseSpace: free },
+    health: {
+      databaseProblem: () => catchUp.problem,
+      clockProblem: () => election.clockProblem,
+      leaderProblem: () => election.leaderProblem,
+      lostNodes: () => election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':')),
+      databaseOfUnknownSize: () => (space.free.total === Infinity ? database.name : undefined),
+      asynchronousDatabase: async () =>
+        (await postgres.isReplicationAsynchronous()) ? database.name : undefined,
+    },
+    facts: { node: { name: front.node, election }, database: { name: database.name, space } },
+    archives: archivesInDatabase(database, free),
+    rowSpace: { free, reusable: async () => space.reusable },
+    journalSpace: free,
+    isJournalDiskFull: () => false,
+    measureDisks: () => [{ id: 'database', ...space.free }],
+  };
+}
+
+/** A node with a wrong clock would honour expired sessions and end retentions early. The operator can still ask it. */
+function requireRightClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
+  const problem = election.clockProblem;
+  if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
+}
+
+/** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */
+function refusedServices({ objects, volumeHost }: Settings): ReadonlyMap<string, string> {
+  const refused = new Map<string, string>();
+  if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
+  if (volumeHost === null)
+    for (const name of ['ec2', 'ebs']) refused.set(name, 'On nodes without the setting --volume-host');
+  return refused;
+}

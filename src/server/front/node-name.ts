@@ -1,0 +1,29 @@
+/** A front's name in the journal. */
+
+import { randomUUID } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
+import { journalPath, nodePath } from '../../base/files/data-files.ts';
+import { DataFolderError } from '../../base/files/data-folder.ts';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+
+export const newNodeName = (): string => `node-${randomUUID()}`;
+const FORM = /^node-[0-9a-f-]{16,36}$/;
+
+/** Returns this node's permanent name in the journal. The first start creates it and stores it in the data folder. */
+export async function nodeName(data: string): Promise<string> {
+  const path = nodePath(data);
+  const name = (await readFileIfExists(path))?.trim();
+  if (name === undefined) {
+    const made = newNodeName();
+    // The name must be the last file of a new folder (preflight.ts).
+    await mkdir(journalPath(data), { recursive: true, mode: 0o700 });
+    await replaceFileDurably(path, `${made}\n`, 0o600);
+    return made;
+  }
+  if (!FORM.test(name))
+    throw new DataFolderError(
+      'foreign',
+      `${path} does not contain the name of a node: restore it from a backup`,
+    );
+  return name;
+}

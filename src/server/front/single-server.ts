@@ -1,0 +1,166 @@
+/** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
+
+import { hostname } from 'node:os';
+import { journalPath, objectsPath, storePath } from '../../base/files/data-files.ts';
+import { freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
+import type { Log } from '../../base/log.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import { HostClient } from '../../keys/hsm-host/client.ts';
+import { serverIdentity } from '../../keys/hsm-host/preshared-key.ts';
+import { replaceData } from '../backup/recover/replace-data.ts';
+import { endRestore } from '../backup/restore/finish.ts';
+import { CommitTracker } from '../backup/write/commit-tracker.ts';
+import { refuseEarlierRows } from '../convert/earlier-rows.ts';
+import { convertTreeHeads } from '../convert/tree-heads.ts';
+import { saveRowStates } from '../log/check-rows.ts';
+import { bundlesInFolder } from '../log/tree/bundle-store.ts';
+import { prepareClients } from '../operator/accounts/first-account.ts';
+import { tables } from '../operator/subsystems.ts';
+import { restoreAuthority } from '../operator/tls/stored-authority.ts';
+import { archivesInFolder } from '../orders/archive-store.ts';
+import { openLocalStore } from '../platform/audit/journal/local/store.ts';
+import { Leadership } from '../platform/database/leader.ts';
+import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { checkBeforeMigration, importSegmentFiles } from './convert.ts';
+import type { Deployment, OpenDatabase } from './deployment.ts';
+import { holdSingleServer } from './held.ts';
+import type { DatabaseWatch, Membership } from './membership.ts';
+import { nodeName } from './node-name.ts';
+import { waitForRestore } from './postgres.ts';
+import type { OpenFront } from './stages.ts';
+
+const nothing = (): undefined => undefined;
+const done = async (): Promise<undefined> => undefined;
+
+export function singleServer(settings: Settings, log: Log): Deployment {
+  return {
+    localHsmHosts: (requestPair) => (settings.hsmHost === null ? [new HostClient({ requestPair })] : []),
+    requestLocalVolumeHost: (request) => request(),
+    awaitDatabase: done,
+    isWorthRetrying: () => false,
+    hold(error, wasServing, halt) {
+      // The hosts of a server that has served still have its files open.
+      if (wasServing) return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
+      return holdSingleServer(error, settings, log);
+    },
+    open: openFolder,
+  };
+}
+
+async function openFolder({ settings, live, log, closing }: StartContext): Promise<OpenDatabase> {
+  const { data } = settings;
+  await replaceData(data);
+  await checkBeforeMigration(data, log);
+  const sqlite = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  await refuseEarlierRows(sqlite, 'the database');
+  await waitForRestore(undefined, settings, log);
+  await convertTreeHeads(data);
+  return {
+    store: sqlite,
+    node: await nodeName(data),
+    leader: Leadership.sole(),
+    journalStore: await openLocalStore(journalPath(data), sqlite, settings.journalSegmentSize),
+    journalFence: nothing,
+    offerJournal: done,
+    guardCommits(journalled) {
+      const commits = new CommitTracker(
+        journalled,
+        tables,
+        data,
+        () => live.current.backupOutage === 'refuse',
+      );
+      return { commits, store: commits.store };
+    },
+    // The lock on the data folder keeps every other front out, so there is none to wait for, fence or follow.
+    onFailure: nothing,
+    lockRotation: done,
+    admit: done,
+    fenceSeal: nothing,
+    importSegmentFiles: (front) => importSegmentFiles(front, bundlesInFolder(data), sqlite),
+    followOthers: nothing,
+    shareSettings: async (_rows, attestationRoots) => ({
+      attestationRoots,
+      unchanged: undefined,
+      differing: () => [],
+      publish: done,
+      load: done,
+    }),
+    rotation: { requireAlone: done, endEarlierSeal: done },
+    async join(front) {
+      closing.defer(() => saveRowStates(front));
+      return soleMembership(front, sqlite);
+    },
+  };
+}
+
+function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
+  const { settings, closing, rows, commits } = front;
+  const { data } = settings;
+  return {
+    isNode: false,
+    postgres: undefined,
+    databaseAddress: undefined,
+    hasHistory: false,
+    jobOwner: front.node,
+    heartbeats: { include: nothing, ofLeader: nothing },
+    bundles: bundlesInFolder(data),
+    sealChanges: { effects: [], announce: done },
+    refusedServices: new Map(),
+    backedUp: done,
+    countAlive: () => 1,
+    exclusively: (_lock, work) => work(),
+    // A server that was restored from nodes has its volumes itself, although its custodians have approved a host.
+    linkHosts: (hsmHost, volumeHost) => ({
+      volumeHost,
+      open: (identity) => hsmHost.open(identity, undefined),
+    }),
+    identityForHosts: async () => serverIdentity(`${hostname()}\0${data}`),
+    watchDatabase: async () => watchFolder(front, sqlite),
+    restoreFiles: () => restoreAuthority(data, rows, front.authenticator),
+    endRestore: (restore) => endRestore(restore, data, undefined),
+    noteFailedStart: done,
+    reserveStartSpace() {
+      if (!settings.dev) closing.defer(maintainStartReserve(front));
+    },
+    prepareClients,
+    checkCall: nothing,
+    beforeAnswer: (call) => commits.beforeAnswer(call),
+  };
+}
+
+function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteStore): DatabaseWatch {
+  const folders = { database: data, journal: journalPath(data), objects: objectsPath(data) };
+  return {
+    catchUp: undefined,
+    peers: undefined,
+    health: {
+      databaseProblem: nothing,
+      clockProblem: nothing,
+      leaderProblem: nothing,
+      lostNodes: () => [],
+      databaseOfUnknownSize: nothing,
+      asynchronousDatabase: done,
+    },
+    facts: {},
+    archives: archivesInFolder(data),
+    rowSpace: { free: () => freeSpace(data), reusable: async () => sqlite.reusableBytes() },
+    journalSpace: () => freeSpace(folders.journal),
+    isJournalDiskFull: () => audit.journal.failure?.code === 'full',
+    measureDisks: () => Object.entries(folders).map(([id, folder]) => ({ id, ...freeSpace(folder) })),
+  };
+}
+
+/** A start may have used the reserve, so it is renewed once the disk has space again. Returns a function that ends this. */
+function maintainStartReserve({ settings, log }: StartContext): () => void {
+  function keep(): void {
+    try {
+      keepStartReserve(settings.data);
+    } catch (error) {
+      log.warn('no space was reserved for a start on a full disk', { error });
+    }
+  }
+  keep();
+  return repeat(60_000, keep);
+}

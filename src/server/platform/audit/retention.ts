@@ -1,0 +1,35 @@
+/**
+ * Decides which entries of the journal may expire. The journal opens first, but the parts that have a say
+ * open later: the tree, the backup and the accounts. Nothing expires until `begin` has been given all of them.
+ */
+
+import { assertDefined } from '../../../base/ids.ts';
+
+export interface RetentionRules {
+  /** Resolves with the days for which entries are kept, or with undefined while nothing may be removed. */
+  days(): Promise<number | undefined>;
+  /** Returns the index from which entries are still needed. */
+  neededIndex(): number;
+  /** The entries before `first` are removed only once this has resolved. */
+  announce(first: number, days: number): Promise<void>;
+}
+
+export class JournalRetention implements RetentionRules {
+  #rules: RetentionRules | undefined;
+
+  begin(rules: RetentionRules): void {
+    this.#rules = rules;
+  }
+
+  async days(): Promise<number | undefined> {
+    return this.#rules?.days();
+  }
+
+  neededIndex(): number {
+    return this.#rules?.neededIndex() ?? 0;
+  }
+
+  announce(first: number, days: number): Promise<void> {
+    return assertDefined(this.#rules, 'rules of retention').announce(first, days);
+  }
+}
