@@ -11,7 +11,7 @@
  */
 
 import { lockDataFolder } from '../../base/files/data-lock.ts';
-import { HOME_REGION } from '../../base/ids.ts';
+import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { HistoryFile } from '../log/history/history-file.ts';
 import { allTables, tables } from '../operator/subsystems.ts';
 import { createEncoder } from '../platform/audit/event.ts';
@@ -20,7 +20,6 @@ import { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { openAudit } from '../platform/audit/open-audit.ts';
 import { JournalRetention } from '../platform/audit/retention.ts';
 import { liveNodes } from '../platform/database/nodes.ts';
-import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { StoreAndJournal } from './stages.ts';
