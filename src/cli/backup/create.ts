@@ -47,13 +47,20 @@ export function registerCreate(backup: Command): void {
       `To check it: lockholm backup verify ${quoteForShell(done.Path)}`,
     ];
     show(done, json, lines.join('\n'));
-    const { HsmClusters } = await callOperator(data, 'GetStatus', {});
-    const elsewhere = HsmClusters.flatMap(({ ClusterId, Elsewhere }) => (Elsewhere ? ClusterId : []));
-    if (elsewhere.length > 0)
-      printNotice(`A lone snapshot has no keys of HSMs on other machines: ${elsewhere.join(', ')}.`);
     for (const line of done.Losses) printNotice(line);
     if (done.Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    await nameRemoteClusters(data);
   });
+}
+
+/** The backup exists by now, so a server that does not answer causes no failure. */
+async function nameRemoteClusters(data: string): Promise<void> {
+  const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+  const remote = status?.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(({ ClusterId }) => ClusterId);
+  if (remote?.length === 0) return;
+  printNotice(
+    `A lone snapshot has no keys of HSMs on other machines${remote ? `: ${remote.join(', ')}` : ''}.`,
+  );
 }
 
 async function waitForBackup(data: string, id: string): Promise<BackupDescription> {

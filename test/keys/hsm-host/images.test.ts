@@ -181,6 +181,34 @@ test('a repository that lacks the image of a lost machine, or has an earlier one
   assert.deepEqual(await readdir(folder.path), []);
 });
 
+test('a spare is not written if it would crowd the disk, and a failed one is not retried at once', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const spares = new SpareImages(join(folder.path, 'spares'), { now: () => 10 });
+  const stored = { ...vectors.spare.image, copy: 'copy' } as StoredImage;
+  const load = t.mock.fn(async () => undefined);
+  await spares.update(
+    'cluster-a',
+    { ...stored, backupId: 'backup-huge', content: { ...stored.content, size: 2 ** 50 } },
+    load,
+  );
+  assert.equal(load.mock.callCount(), 0);
+  await spares.update('cluster-a', stored, load);
+  await spares.update('cluster-a', stored, load);
+  assert.equal(load.mock.callCount(), 1);
+});
+
+test('without a repository, a cluster whose HSMs were deleted keeps no spare', (t) => {
+  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  images.repository = undefined;
+  images.spares = new SpareImages('unused', { now: () => 10 });
+  const update = t.mock.method(images.spares, 'update', async () => undefined);
+  images.refresh({ ...cluster, hsms: [], lost: cluster.hsms });
+  assert.equal(update.mock.callCount(), 0);
+  images.refresh({ ...cluster, hsms: [] });
+  assert.deepEqual(update.mock.calls[0]?.arguments.slice(0, 2), [cluster.id, undefined]);
+});
+
 test('an account can wait for only two reads of images, and the others take turns with it', async () => {
   const disk = Promise.withResolvers<void>();
   const backup = { read: () => disk.promise } as unknown as Backup;

@@ -1,7 +1,6 @@
 /** The proxy as AWS KMS calls it, with client certificates. The tests share one server, and run in order. */
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,6 +21,7 @@ import {
   xksCaller,
 } from '../../../support/xks.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
+import { certificateMaker } from './certificates.ts';
 
 await requirePrograms('openssl');
 
@@ -30,12 +30,7 @@ const read = (name: string) => readFileSync(join(folder, name), 'utf8');
 const CLIENT = 'cks.kms.eu-central-1.amazonaws.com';
 const ACCOUNT = '000000000000';
 
-function certificate(file: string, name: string, ...more: readonly string[]) {
-  const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', `${file}.key`];
-  const args = ['req', '-x509', ...key, '-subj', `/CN=${name}`, '-out', `${file}.pem`, ...more];
-  execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' });
-  return { cert: read(`${file}.pem`), key: read(`${file}.key`), ca: read('ca.pem') };
-}
+const certificate = certificateMaker(folder);
 const BY_CA = ['-CA', 'ca.pem', '-CAkey', 'ca.key'];
 certificate('ca', 'authority');
 certificate('server', 'proxy', ...BY_CA, '-addext', 'subjectAltName=IP:127.0.0.1');

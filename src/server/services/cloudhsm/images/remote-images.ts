@@ -179,11 +179,15 @@ export class RemoteImages {
     });
   }
 
-  /** Without a repository, the spare of a running cluster would come to have keys that were deleted since. */
+  /**
+   * Without a repository, a spare is kept only for HSMs that cannot send an image. That of a running cluster would come
+   * to have keys that were deleted since, and the owner of a cluster without HSMs expects no copy to remain.
+   */
   #updateSpare(cluster: ClusterRecord): void {
     if (cluster.elsewhere === undefined) return;
-    const isObsolete =
-      cluster.state !== 'ACTIVE' || (this.repository === undefined && this.#sourcesOf(cluster).length > 0);
+    const { state, hsms, lost = [] } = cluster;
+    const isOnlySource = hsms.length + lost.length > 0 && this.#sourcesOf(cluster).length === 0;
+    const isObsolete = state !== 'ACTIVE' || (this.repository === undefined && !isOnlySource);
     const image = isObsolete ? undefined : this.newestOf(cluster.id);
     if (isObsolete || image !== undefined)
       void this.spares?.update(cluster.id, image, (each) => this.read(SERVER, each, 0, each.content.size));

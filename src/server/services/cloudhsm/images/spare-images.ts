@@ -7,13 +7,16 @@
  */
 import { hash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Clock } from '../../../../base/clock.ts';
+import { freeSpace, SHARE_RATIO, spaceForContent } from '../../../../base/files/disk-space.ts';
 import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import type { ClusterImage, ImageWithBytes, StoredImage } from './image.ts';
 
 const MAGIC = 'lockholm-hsm-spare-image-v1 ';
+/** Updates are requested at each report of a host, and a failed one may have read a whole image. */
+const RETRY_MS = 60_000;
 
 const needsSpare = ({ remote }: ClusterImage): boolean => remote !== undefined && remote.target !== 'server';
 
@@ -26,6 +29,8 @@ export class SpareImages {
   readonly #updates = new TaskQueue();
   /** What the next update of each cluster is to keep. */
   readonly #wanted = new Map<string, StoredImage | undefined>();
+  /** The last image of each cluster that was to become its spare, and when. */
+  readonly #attempts = new Map<string, { readonly backupId: string; readonly at: number }>();
 
   constructor(folder: string, clock: Clock) {
     this.#clock = clock;
@@ -54,7 +59,7 @@ export class SpareImages {
 
   /**
    * Makes `image` the cluster's spare, or removes the spare if that is undefined. `load` returns the bytes of an image.
-   * It never rejects: after a failure the earlier spare stays, and the next call tries again.
+   * It never rejects: after a failure the earlier spare stays, and a call a minute later tries again.
    */
   async update(
     clusterId: string,
@@ -77,6 +82,11 @@ export class SpareImages {
     const { clusterId, backupId, content } = image;
     if ((await this.#isNewerThan(image, clusterId)) || this.#kept.get(clusterId)?.backupId === backupId)
       return;
+    const last = this.#attempts.get(clusterId);
+    if (last?.backupId === backupId && performance.now() < last.at + RETRY_MS) return;
+    this.#attempts.set(clusterId, { backupId, at: performance.now() });
+    // A tenant's machine chooses the size, so a spare leaves most of the free space to other accounts.
+    if (content.size * SHARE_RATIO > spaceForContent(freeSpace(dirname(this.#folder))).bytes) return;
     const bytes = await load(stored);
     if (bytes === undefined || hash('sha256', bytes) !== content.sha256) return;
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
@@ -88,6 +98,7 @@ export class SpareImages {
   async #remove(clusterId: string): Promise<void> {
     await rm(join(this.#folder, clusterId), { force: true });
     this.#kept.set(clusterId, null);
+    this.#attempts.delete(clusterId);
   }
 }
 
