@@ -1,0 +1,116 @@
+/**
+ * Installs the dependencies in package-lock.json, including the pinned Node. It does nothing if the lock file is
+ * unchanged, and fails if running programs are using this clone's node_modules.
+ */
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { Failure, inRoot, pinnedNode, run } from './project.mjs';
+
+const modules = inRoot('node_modules');
+const stamp = inRoot('node_modules', '.installed-lock');
+const FLAGS = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+
+/** @param {string} folder */
+const lockDigest = (folder) =>
+  createHash('sha256')
+    .update(readFileSync(inRoot(folder, 'package-lock.json')))
+    .digest('hex');
+
+/**
+ * Whether `file` exists and contains `digest`.
+ * @param {string} file
+ * @param {string} digest
+ */
+export const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
+
+export const ensureInstalled = async () => {
+  const lock = lockDigest('.');
+  if (existsSync(pinnedNode) && hasStamp(stamp, lock)) return;
+  await refuseWhileRunning();
+  console.log('Installing what package-lock.json pins, Node itself included (npm ci) ...');
+  const started = Date.now();
+  const { code } = await npm(['ci', ...FLAGS]);
+  if (code !== 0) throw new Failure(`npm ci failed (exit code ${code}); its messages are above.`);
+  await checkPinnedNode();
+  writeFileSync(stamp, lock);
+  console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);
+};
+
+/**
+ * Installs the dependencies of a package with its own lock file, such as `console`, unless they are up to
+ * date.
+ * @param {string} folder
+ */
+export const ensurePackageInstalled = async (folder) => {
+  const file = inRoot(folder, 'node_modules', '.installed-lock');
+  const lock = lockDigest(folder);
+  if (hasStamp(file, lock)) return;
+  const { code, output } = await npm(['ci', '--prefix', inRoot(folder), ...FLAGS], { capture: true });
+  if (code !== 0) throw new Failure(`The ${folder}'s dependencies could not be installed:\n${output}`);
+  // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
+  rmSync(file, { force: true });
+  writeFileSync(file, lock);
+};
+
+/**
+ * Runs the npm that started this script, on npm's own Node. process.execPath would not work: under `npm run` it is the
+ * pinned Node in node_modules, which `npm ci` removes.
+ * @param {readonly string[]} args
+ * @param {import('./project.mjs').RunOptions} [options]
+ */
+export const npm = (args, options) => {
+  const { npm_execpath: script, npm_node_execpath: node } = process.env;
+  const outside = node && !node.startsWith(modules);
+  return script && outside ? run(node, [script, ...args], options) : run('npm', args, options);
+};
+
+const checkPinnedNode = async () => {
+  const platform = `${process.platform}-${process.arch}`;
+  if (!existsSync(pinnedNode)) {
+    throw new Failure(`package.json pins no Node for ${platform}: see optionalDependencies there.`);
+  }
+  const { code, output } = await run(pinnedNode, ['--version'], { capture: true });
+  if (code !== 0) {
+    throw new Failure(
+      `The pinned Node does not run on this machine (${platform}; glibc is needed):\n${output}`,
+    );
+  }
+};
+
+/** How many characters of a command line are shown to identify a program. */
+const SHOWN = 200;
+
+const refuseWhileRunning = async () => {
+  if (!existsSync(modules)) return;
+  const running = existsSync('/proc/self/exe') ? runningByProc() : await runningByPs();
+  const others = running.filter(({ pid }) => pid !== process.pid);
+  if (others.length === 0) return;
+  throw new Failure(
+    `package-lock.json has changed, so this would reinstall node_modules, but programs of this clone are running:
+${others.map(({ pid, command }) => `  process ${pid}: ${command.slice(0, SHOWN)}`).join('\n')}
+Stop them first (a server: Ctrl-C where it runs, or kill -TERM <process id>), then try again.`,
+  );
+};
+
+/** Linux: processes whose executable is, or was, in this clone's node_modules. */
+const runningByProc = () =>
+  readdirSync('/proc')
+    .filter((name) => /^[0-9]+$/.test(name))
+    .flatMap((name) => {
+      try {
+        if (!readlinkSync(`/proc/${name}/exe`).startsWith(`${modules}/`)) return [];
+        const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0').join(' ').trim();
+        return [{ pid: Number(name), command }];
+      } catch {
+        return []; // The process has exited or belongs to another user.
+      }
+    });
+
+/** Elsewhere: processes whose command line names this clone's node_modules. */
+const runningByPs = async () => {
+  const { output } = await run('ps', ['-axo', 'pid=,command='], { capture: true });
+  return output.split('\n').flatMap((line) => {
+    const [, pid, command] = /^\s*([0-9]+)\s+(.*)$/.exec(line) ?? [];
+    return command?.includes(`${modules}/`) ? [{ pid: Number(pid), command }] : [];
+  });
+};
