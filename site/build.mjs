@@ -1,8 +1,8 @@
-/** Builds the site, and serves it if `--serve` is given. `npm run docs` starts this on the pinned Node. */
+/** Builds the site, and serves it if `--serve` is given. `npm run docs` loads this. */
 import { join } from 'node:path';
 import { preview } from 'vite';
 import { build } from 'vitepress';
-import { main } from '../tools/project.mjs';
+import { main } from '../tools/bootstrap/project.mjs';
 import { collectPages } from './pages.mjs';
 
 const root = import.meta.dirname;

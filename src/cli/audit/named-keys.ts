@@ -12,12 +12,7 @@ import {
   normalizeSubject,
 } from '../../server/custody/subjects/subject-name.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
-import {
-  type Envelope,
-  envelopeIncludes,
-  parseBody,
-  parseEnvelope,
-} from '../../server/platform/audit/entry.ts';
+import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readJournal } from './journal.ts';
