@@ -1,4 +1,5 @@
 /** Writes new access keys to a join file or a credentials file, or shows them once. */
+
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -9,7 +10,9 @@ import {
   s3ControlSection,
 } from '../server/operator/accounts/aws-files.ts';
 import { type JoinFile, onlyCertificates } from '../server/operator/accounts/join-file.ts';
+import type { addKeyOptions } from './account/key-options.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import type { OptionsOf } from './options.ts';
 import { print, printJson, quoteForShell } from './output.ts';
 import {
   addProfile,
@@ -17,16 +20,9 @@ import {
   type ProfileLocation,
   requireProfileName,
 } from './profile-file.ts';
+import type { ServerOptions } from './program.ts';
 
-export interface KeyOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly profile?: string;
-  readonly profileFile?: string;
-  readonly out?: string;
-  readonly url?: string;
-  readonly ca?: string;
-}
+export type KeyOptions = ServerOptions & OptionsOf<typeof addKeyOptions>;
 
 export interface NewKey {
   readonly accountId: string;

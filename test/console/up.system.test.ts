@@ -15,7 +15,7 @@ await requirePrograms('script');
 const data = mkdtempSync(join(tmpdir(), 'lockholm-up-'));
 after(() => rmSync(data, { recursive: true }));
 const args = ['--data', data, '--listen', '127.0.0.1:0', '--console-listen', '127.0.0.1:0'];
-const up = [process.execPath, join(import.meta.dirname, '..', '..', 'tools', 'up.mjs'), ...args];
+const up = [process.execPath, join(import.meta.dirname, '../../tools/bootstrap/up.mjs'), ...args];
 
 /** Resolves with the output so far, once it matches. */
 function outputUntil(child: ChildProcessWithoutNullStreams, pattern: RegExp): Promise<string> {
@@ -69,7 +69,7 @@ for (const [name, command, hasTerminal] of [
 test('the console is installed after the server has started, and a failed build does not stop that', async (t) => {
   const clone = new Clone();
   t.after(() => clone.remove());
-  for (const folder of ['console/src', 'console/node_modules', 'src/base'])
+  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody'])
     mkdirSync(join(clone.path, folder), { recursive: true });
   for (const name of ['package-lock.json', 'index.html', 'vite.config.js'])
     clone.write(`console/${name}`, '');

@@ -11,6 +11,7 @@ import { type JoinFile, joinFileSchema, onlyCertificates } from '../../server/op
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { readText } from '../custodians/files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printFacts, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { requireProfileName } from '../profile-file.ts';
@@ -18,16 +19,7 @@ import { createPrivateFolder, statePath } from '../user-state.ts';
 import { saveProfiles } from './join-profiles.ts';
 import { parseEndpoint } from './key-options.ts';
 
-interface Options {
-  readonly profile?: string;
-  readonly identity?: string;
-  readonly url?: string;
-  readonly ca?: string;
-  readonly newKey?: true;
-  readonly json?: true;
-}
-
-export function registerJoin(account: Command): void {
+const defineCommand = (account: Command) =>
   account
     .command('join')
     .description('as a tenant: turn the file from the operator into a profile for aws and lockholm')
@@ -42,12 +34,16 @@ export function registerJoin(account: Command): void {
     .option('--identity <file>', 'the age key that opens the file (default: that of --new-key)', parsePath)
     .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
     .option('--ca <file>', 'the CA of the server’s certificate, if the file lacks it', parsePath)
-    .option('--json', 'print JSON')
-    .action((path: string | undefined, options: Options) => {
-      if ((path === undefined) !== (options.newKey === true))
-        throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
-      return path === undefined ? showRecipient() : join(path, options);
-    });
+    .option('--json', 'print JSON');
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerJoin(account: Command): void {
+  defineCommand(account).action((path, options) => {
+    if ((path === undefined) !== (options.newKey === true))
+      throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
+    return path === undefined ? showRecipient() : join(path, options);
+  });
 }
 
 const identityPath = (): string => statePath('account-key.txt');

@@ -6,9 +6,10 @@ import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
 import { isOwnerCopy } from '../../server/platform/audit/contract.ts';
 import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { parseEvent } from '../../verify/log/entry.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { askServer } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
@@ -17,11 +18,6 @@ import { readJournal } from './journal.ts';
 import { operatorLabel } from './line.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
-
-export interface WhoOptions extends FilterOptions, ProfileOptions {
-  readonly json?: boolean;
-  readonly who?: string;
-}
 
 /** Calls of one principal with one access key from one address. */
 interface User {
@@ -38,24 +34,31 @@ interface User {
   Last: string;
 }
 
-export function registerWho(audit: Command): void {
-  const command = audit
-    .command('who')
-    .argument('<subject>', SUBJECT_HELP)
-    .description('show who used a key, bucket or object: how often, from where, with which access key')
-    .option('--who <name>', `only the calls of ${PERSON_HELP}`)
-    .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
-    .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
-    .option('--until <time>', 'the end of the period, in the same form as --since')
-    .option('--account <account>', 'only calls of this account');
-  addServerOptions(addProfileOptions(command)).action(
-    async (key: string, { json, ...options }: WhoOptions) => {
-      const users = await usersOf({ ...options, key });
-      if (json) printJson({ Users: users });
-      else if (users.length === 0) print(`There was no call on ${key} in that time.`);
-      else printTable(HEAD, users.map(cells));
-    },
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('who')
+        .argument('<subject>', SUBJECT_HELP)
+        .description('show who used a key, bucket or object: how often, from where, with which access key')
+        .option('--who <name>', `only the calls of ${PERSON_HELP}`)
+        .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
+        .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
+        .option('--until <time>', 'the end of the period, in the same form as --since')
+        .option('--account <account>', 'only calls of this account'),
+    ),
   );
+
+export type WhoOptions = OptionsOf<typeof defineCommand, 'account' | 'since' | 'until' | 'day'> &
+  Pick<FilterOptions, 'key'>;
+
+export function registerWho(audit: Command): void {
+  defineCommand(audit).action(async (key, { json, ...options }) => {
+    const users = await usersOf({ ...options, key });
+    if (json) printJson({ Users: users });
+    else if (users.length === 0) print(`There was no call on ${key} in that time.`);
+    else printTable(HEAD, users.map(cells));
+  });
 }
 
 const HEAD = ['CALLS', 'LAST', 'PRINCIPAL', 'ACCESS KEY', 'NAME', 'FROM', 'OPERATIONS', 'ORIGIN'];

@@ -9,12 +9,6 @@ import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly wait: boolean;
-}
-
 const POLL_MS = 250;
 const POLL_MOST_MS = 5_000;
 
@@ -35,7 +29,7 @@ export function registerCreate(backup: Command): void {
       '\nExit codes: 0 the backup holds everything it should; 1 there is no backup; 2 wrong arguments; 3 the backup was\n' +
         'made and can be restored, but something may be missing from it: standard error names it.',
     );
-  addServerOptions(command).action(async (folder: string, { data, json, wait: waits }: Options) => {
+  addServerOptions(command).action(async (folder, { data, json, wait: waits }) => {
     const begun = await callOperator(data, 'CreateBackup', { Path: resolve(folder) });
     if (!waits) return show(begun, json, `Backup ${begun.BackupId} is being written to ${begun.Path}.`);
     const done = await waitForBackup(data, begun.BackupId);
@@ -47,13 +41,20 @@ export function registerCreate(backup: Command): void {
       `To check it: lockholm backup verify ${quoteForShell(done.Path)}`,
     ];
     show(done, json, lines.join('\n'));
-    const { HsmClusters } = await callOperator(data, 'GetStatus', {});
-    const elsewhere = HsmClusters.flatMap(({ ClusterId, Elsewhere }) => (Elsewhere ? ClusterId : []));
-    if (elsewhere.length > 0)
-      printNotice(`A lone snapshot has no keys of HSMs on other machines: ${elsewhere.join(', ')}.`);
     for (const line of done.Losses) printNotice(line);
     if (done.Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    await nameRemoteClusters(data);
   });
+}
+
+/** The backup exists by now, so a server that does not answer causes no failure. */
+async function nameRemoteClusters(data: string): Promise<void> {
+  const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+  const remote = status?.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(({ ClusterId }) => ClusterId);
+  if (remote?.length === 0) return;
+  printNotice(
+    `A lone snapshot has no keys of HSMs on other machines${remote ? `: ${remote.join(', ')}` : ''}.`,
+  );
 }
 
 async function waitForBackup(data: string, id: string): Promise<BackupDescription> {

@@ -1,16 +1,9 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-  readonly gone?: boolean;
-}
 
 export function registerDelete(backup: Command): void {
   const command = backup
@@ -19,23 +12,21 @@ export function registerDelete(backup: Command): void {
     .description('remove the files of a backup; the server keeps a record of it')
     .option('--yes', 'remove its files')
     .option('--gone', 'remove nothing: declare that no copy of it is left anywhere');
-  addServerOptions(withRequestOptions(command)).action(
-    async (id: string, { data, json, yes, gone, ...options }: Options) => {
-      const input = { BackupId: id, ...(gone === true && { Gone: true }) };
-      if (await writeRequest(data, 'DeleteBackup', input, options)) return;
-      if (yes !== true && gone !== true)
-        throw new Failure(
-          'Data that exists only in this backup will be lost. To remove its files: --yes. If it is gone already: --gone',
-          EXIT_USAGE,
-        );
-      const deleted = await callOperator(data, 'DeleteBackup', input);
-      if (json) printJson(deleted);
-      else
-        print(
-          gone === true
-            ? `Backup ${id} is recorded as gone.`
-            : `Backup ${id} was removed from ${deleted.Path}.`,
-        );
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async (id, { data, json, yes, gone, ...options }) => {
+    const input = { BackupId: id, ...(gone === true && { Gone: true }) };
+    if (await writeRequest(data, 'DeleteBackup', input, options)) return;
+    if (yes !== true && gone !== true)
+      throw new Failure(
+        'Data that exists only in this backup will be lost. To remove its files: --yes. If it is gone already: --gone',
+        EXIT_USAGE,
+      );
+    const deleted = await callOperator(data, 'DeleteBackup', input);
+    if (json) printJson(deleted);
+    else
+      print(
+        gone === true
+          ? `Backup ${id} is recorded as gone.`
+          : `Backup ${id} was removed from ${deleted.Path}.`,
+      );
+  });
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { repeat } from '../../base/scheduling/repeat.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -13,20 +13,18 @@ export function registerPrune(backup: Command): void {
       'take a snapshot and erase all earlier points, with the keys and objects that only they hold',
     )
     .requiredOption('--now', 'do not wait for --backup-days to pass');
-  addServerOptions(withRequestOptions(command)).action(
-    async ({ data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
-      if (await writeRequest(data, 'PruneBackup', {}, options)) return;
-      const line = progressLine();
-      const began = Date.now();
-      const show = () =>
-        line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`);
-      const stopShowing = repeat(1000, show, { keepsAlive: true });
-      const pruned = await callOperator(data, 'PruneBackup', {}).finally(() => {
-        stopShowing();
-        line.end();
-      });
-      if (json) printJson(pruned);
-      else print(`The repository now begins at ${pruned.OldestPoint}.`);
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async ({ data, json, ...options }) => {
+    if (await writeRequest(data, 'PruneBackup', {}, options)) return;
+    const line = progressLine();
+    const began = Date.now();
+    const show = () =>
+      line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`);
+    const stopShowing = repeat(1000, show, { keepsAlive: true });
+    const pruned = await callOperator(data, 'PruneBackup', {}).finally(() => {
+      stopShowing();
+      line.end();
+    });
+    if (json) printJson(pruned);
+    else print(`The repository now begins at ${pruned.OldestPoint}.`);
+  });
 }

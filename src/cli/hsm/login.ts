@@ -1,23 +1,22 @@
 /** Every command logs in on its own. Sessions end with the command, and are never stored. */
-import { type Command, Option } from 'commander';
+
+import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { type ConnectedHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
 
-export interface LoginOptions extends Selection {
-  readonly user?: string;
-  readonly passwordFile?: string;
-  readonly withUnlockCode?: string;
-  /** From the variables of cloudhsm-cli. */
-  readonly pin?: Pick<Credentials, 'password' | 'role'>;
-}
+export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
+
+/** The variables of cloudhsm-cli supply `pin`. */
+const withPin = setElsewhere<{ pin?: Pick<Credentials, 'password' | 'role'> }>();
 
 export interface HsmSession extends ConnectedHsm {
   readonly connection: HsmConnection;
@@ -26,14 +25,15 @@ export interface HsmSession extends ConnectedHsm {
 }
 
 /** Adds the options that select HSMs and supply credentials. */
-export const addLoginOptions = (command: Command): Command =>
-  addHsmOptions(command)
+export const addLoginOptions = optionGroup((command) =>
+  withPin(addHsmOptions(command))
     .addOption(new Option('--user <name>', 'the user to log in as').env(HSM_USER))
     .option(
       '--password-file <file>',
       `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
     )
-    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause');
+    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause'),
+);
 
 /** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */
 export const withSession = <T>(

@@ -10,16 +10,10 @@ import { serveApplication } from '../hsm-bridge/bridge.ts';
 import { BridgedCluster } from '../hsm-bridge/cluster.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { askServer } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from './connect.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
-
-interface Options extends Selection {
-  readonly socket?: string;
-  readonly socketOwner?: string;
-  readonly socketGroup?: string;
-  readonly stdio?: true;
-}
 
 /** An HSM has 900 logins. */
 const MAX_APPLICATIONS = 900;
@@ -30,20 +24,26 @@ const ACTIVATED_FD = 3;
 const MODULE = 'p11-kit-client.so';
 const MODULE_FOLDERS = ['/usr/{local/,}lib{/*-linux-*,64,}/pkcs11', '/opt/homebrew/lib/pkcs11'];
 
+const defineCommand = (hsm: Command) =>
+  addHsmOptions(
+    hsm
+      .command('pkcs11')
+      .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
+      .option('--socket <path>', 'where to create the socket (default: in a private folder)')
+      .option('--socket-owner <user>', 'the user who owns the socket of --socket (default: you)')
+      .option('--socket-group <group>', 'a group whose members may open it too')
+      .addOption(
+        new Option('--stdio', 'serve one application on standard input and output').conflicts([
+          'socket',
+          'json',
+        ]),
+      ),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
 export function registerPkcs11(hsm: Command): void {
-  const command = hsm
-    .command('pkcs11')
-    .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
-    .option('--socket <path>', 'where to create the socket (default: in a private folder)')
-    .option('--socket-owner <user>', 'the user who owns the socket of --socket (default: you)')
-    .option('--socket-group <group>', 'a group whose members may open it too')
-    .addOption(
-      new Option('--stdio', 'serve one application on standard input and output').conflicts([
-        'socket',
-        'json',
-      ]),
-    );
-  addHsmOptions(command).action(async (options: Options) => {
+  defineCommand(hsm).action(async (options) => {
     if ((options.socketOwner ?? options.socketGroup) !== undefined && options.socket === undefined)
       throw new Failure(
         '--socket-owner and --socket-group need --socket, because the default folder is private.',

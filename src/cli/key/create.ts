@@ -5,31 +5,37 @@ import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
+import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
-import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
-import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
+import { addTaskOptions, finishTask } from '../task.ts';
+import { addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
 
-interface Options extends TaskOptions, AccessOptions {
-  readonly keyStore?: string;
-  readonly externalKey?: string;
-  readonly rotateDays?: number;
-}
+const defineCommand = (key: Command) =>
+  addTaskOptions(
+    addAccessOptions(
+      key
+        .command('create')
+        .argument('<alias>', 'the name of the key', parseAlias)
+        .description('create an AES-256 key with an alias; if interrupted, run it again')
+        .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
+        .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
+        .addOption(
+          new Option(
+            '--rotate-days <days>',
+            'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated',
+          )
+            .argParser(parseDays)
+            .conflicts('keyStore'),
+        ),
+    ),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
 
 export function registerCreate(key: Command): void {
-  const command = key
-    .command('create')
-    .argument('<alias>', 'the name of the key', parseAlias)
-    .description('create an AES-256 key with an alias; if interrupted, run it again')
-    .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
-    .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
-    .addOption(
-      new Option('--rotate-days <days>', 'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated')
-        .argParser(parseDays)
-        .conflicts('keyStore'),
-    );
-  addTaskOptions(addAccessOptions(command)).action(async (alias: string, options: Options) => {
+  defineCommand(key).action(async (alias, options) => {
     const api = await ApiClient.open(options);
     const result = await createNamedKey(api, await planKey(api, alias, options));
     await warnIfNotBackedUp(api, options);

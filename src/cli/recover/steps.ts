@@ -1,7 +1,9 @@
 /** The steps of `lockholm recover` on a running server. Each needs the custodians. */
+
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 
 export interface Step {
@@ -16,13 +18,16 @@ export interface Step {
 
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
 
-/** The decisions that `--yes` alone does not make. */
-export interface Decisions {
-  readonly newLog?: boolean;
-  /** The digest of the refused rows that the operator has looked at. */
-  readonly rows?: string;
-  readonly claimBucket?: boolean;
-}
+/** Adds the decisions that `--yes` alone does not make. */
+export const addDecisionOptions = optionGroup((command) =>
+  command
+    .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
+    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
+    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
+    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'),
+);
+
+export type Decisions = OptionsOf<typeof addDecisionOptions>;
 
 /** Returns the steps that are due, in order. */
 export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {

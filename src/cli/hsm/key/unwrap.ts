@@ -4,29 +4,15 @@ import { type Mechanism, wrapMechanismsByName } from '../../../keys/hsm/protocol
 import { wrapMechanisms } from '../../../keys/hsm/protocol/values.ts';
 import { CKK, CKO } from '../../../keys/pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addDataOptions, readData } from '../data.ts';
-import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { addLoginOptions, withUserSession } from '../login.ts';
 import { describeKey, keyAnswer } from './describe.ts';
-import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
-import { type HashOptions, registerWrappings } from './mechanisms.ts';
-import {
-  addNewKeyOptions,
-  type NewKeyOptions,
-  newKeyFields,
-  newKeyTemplate,
-  templateOption,
-} from './new-key.ts';
-
-interface Options extends LoginOptions, NewKeyOptions, HashOptions {
-  readonly filter?: KeyFilter;
-  readonly wrappingFilter?: KeyFilter;
-  readonly path?: string;
-  readonly dataPath?: string;
-  readonly inlineData?: string;
-  readonly keyTypeClass: keyof typeof typeClasses;
-}
+import { filterOption, findOne, hasAttribute } from './key-filter.ts';
+import { registerWrappings } from './mechanisms.ts';
+import { addNewKeyOptions, newKeyFields, newKeyTemplate, templateOption } from './new-key.ts';
 
 const typeClasses = {
   aes: { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES },
@@ -36,44 +22,45 @@ const typeClasses = {
   'ed25519-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC_EDWARDS },
 } as const;
 
+const addUnwrapOptions = optionGroup((command) => {
+  const withOwn = command
+    .addOption(filterOption('--filter', 'the key that unwraps it'))
+    .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
+    .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
+    .addOption(
+      new Option('--key-type-class <type>', 'what was wrapped').choices(namesOf(typeClasses)).default('aes'),
+    )
+    .addOption(templateOption('derive'));
+  return addDataOptions(addLoginOptions(addNewKeyOptions(withOwn)), 'the wrapped key');
+});
+
+type Options = OptionsOf<typeof addUnwrapOptions>;
+
 export function registerUnwrap(key: Command): void {
   const group = key
     .command('unwrap')
     .description('import a wrapped key; it is recorded as having existed outside the HSMs');
   registerWrappings(group, (command, mechanismOf) => {
-    command
-      .addOption(filterOption('--filter', 'the key that unwraps it'))
-      .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
-      .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
-      .addOption(
-        new Option('--key-type-class <type>', 'what was wrapped')
-          .choices(Object.keys(typeClasses))
-          .default('aes'),
-      )
-      .addOption(templateOption('derive'));
-    setAnswerAction(
-      addDataOptions(addLoginOptions(addNewKeyOptions(command)), 'the wrapped key'),
-      async (options: Options) => {
-        const filter = options.filter ?? options.wrappingFilter;
-        if (filter === undefined)
-          throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
-        const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
-        return withUserSession(options, async ({ connection }) => {
-          const { handle: wrappingHandle } = await findOne(
-            connection,
-            filter,
-            'wrapping key',
-            hasAttribute('unwrap'),
-          );
-          const handle = await unwrap(
-            connection,
-            { wrapped, wrappingHandle, mechanism: mechanismOf(options) },
-            options,
-          );
-          return keyAnswer(await describeKey(connection, handle));
-        });
-      },
-    );
+    setAnswerAction(addUnwrapOptions(command), async (options) => {
+      const filter = options.filter ?? options.wrappingFilter;
+      if (filter === undefined)
+        throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
+      const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
+      return withUserSession(options, async ({ connection }) => {
+        const { handle: wrappingHandle } = await findOne(
+          connection,
+          filter,
+          'wrapping key',
+          hasAttribute('unwrap'),
+        );
+        const handle = await unwrap(
+          connection,
+          { wrapped, wrappingHandle, mechanism: mechanismOf(options) },
+          options,
+        );
+        return keyAnswer(await describeKey(connection, handle));
+      });
+    });
   });
 }
 

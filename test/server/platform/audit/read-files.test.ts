@@ -210,7 +210,7 @@ describe('lockholm audit', () => {
     const { folder, journal } = await data(t);
     const out = new Printed();
     const interrupt = new AbortController();
-    const options = { data: folder, json: true, follow: true, limit: '1', event: 'Sign' };
+    const options = { data: folder, json: true, follow: true, limit: '1', event: 'Sign' } as const;
     const following = auditTail(options, out, interrupt.signal);
     await journal.append(event({ name: 'Verify' }));
     const sign = event({ name: 'Sign' });
@@ -330,7 +330,7 @@ describe('lockholm audit', () => {
     await journal.append(sent);
     for (const json of [false, true]) {
       const printed: string[] = [];
-      await auditShow(sent.id, { data: folder, json }, (text) => printed.push(text));
+      await auditShow(sent.id, { data: folder, ...(json && { json }) }, (text) => printed.push(text));
       assert.match(printed[0] ?? '', /^[ -~\n]+$/);
       assert.match(printed[0] ?? '', /"userAgent": ?"\\u009b2J\\u202egnp\\u2066"/);
     }
