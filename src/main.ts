@@ -186,5 +186,5 @@ async function programFor(words: readonly string[]): Promise<Command> {
 /** tools/generate/commands.ts reads the tree of commands from this. */
 export const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
-resolveAccountNames(program);
+resolveAccountNames(program, () => import('./cli/operator-client.ts'));
 process.exitCode = await runProgram(program, argv, env);

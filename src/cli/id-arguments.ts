@@ -1,26 +1,37 @@
 /** The names and ids that people type. The server checks ids too, but answers with a regular expression. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseAccountId } from '../base/ids.ts';
 import type { Target } from './command-line.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import type * as operatorClient from './operator-client.ts';
 
 export const ACCOUNT_HELP = 'its name, or its id of twelve digits';
 
+/** main.ts supplies this, so that a command without an account, such as `serve`, cannot load the client. */
+type LoadClient = () => Promise<typeof operatorClient>;
+
 /** Replaces the name in each argument or option called `account` by the account's id, before the command runs. */
-export function resolveAccountNames(program: Command): void {
+export function resolveAccountNames(program: Command, loadClient: LoadClient): void {
   program.hook('preAction', async (_, command) => {
     const { account, ...target } = command.opts() as Target & { readonly account?: string };
-    if (typeof account === 'string') command.setOptionValue('account', await findAccountId(account, target));
+    if (typeof account === 'string')
+      command.setOptionValue('account', await findAccountId(account, target, loadClient));
     const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
     const given: unknown = command.processedArgs[index];
-    if (typeof given === 'string') command.processedArgs[index] = await findAccountId(given, target);
+    if (typeof given === 'string')
+      command.processedArgs[index] = await findAccountId(given, target, loadClient);
   });
 }
 
 /** An id always means itself, even if another account has it as its name. Rejects unless one account has the name. */
-async function findAccountId(given: string, { data, profile, endpointUrl }: Target): Promise<string> {
+async function findAccountId(
+  given: string,
+  { data, profile, endpointUrl }: Target,
+  loadClient: LoadClient,
+): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
-  const { askServer } = await import('./operator-client.ts');
+  const { askServer } = await loadClient();
   const listed = data && !profile && !endpointUrl ? await askServer(data, 'ListAccounts', {}) : undefined;
   if (listed === undefined)
     throw new Failure(

@@ -24,13 +24,7 @@ export interface Process {
 
 export const supervisor: Process = {
   name: 'supervisor (`lockholm serve`)',
-  entries: [
-    'main.ts',
-    'cli/serve.ts',
-    'server/supervisor/serve.ts',
-    'server/supervisor/check.ts',
-    'server/supervisor/temporary-data.ts',
-  ],
+  entries: ['main.ts', 'cli/serve.ts', 'server/supervisor/serve.ts', 'server/supervisor/temporary-data.ts'],
   secrets:
     'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
     'the settings, and the pre-shared keys of hosts.',
@@ -39,6 +33,13 @@ export const supervisor: Process = {
 
 export const processes: readonly Process[] = [
   supervisor,
+  {
+    name: '`lockholm serve --check`',
+    entries: ['main.ts', 'cli/serve.ts', 'server/supervisor/check.ts'],
+    secrets:
+      "The settings, and the files that they name: the seal's file, TLS keys and the pre-shared keys of hosts. It starts no server.",
+    opens: ['the seal'],
+  },
   {
     name: 'check of init files',
     entries: ['server/operator/init/check-main.ts'],
