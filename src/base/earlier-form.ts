@@ -1,12 +1,15 @@
 /**
- * The refusal of data in a form that this program no longer reads: docs/internals/decisions/compatibility.md. `convert/` finds such
+ * The refusal of data from before version 0.3.0: docs/internals/decisions/compatibility.md. `server/convert/` finds such
  * data before a start. Readers below that folder use the sentence too, so that they never call such data damaged.
  */
 
-/** `what` names the data, such as "the data folder /srv/lockholm". `row` is the unauthenticated row that shows the form. */
+/**
+ * `what` names the data, such as "the data folder /srv/lockholm". `row` is the unauthenticated row that shows
+ * the form.
+ */
 export const earlierFormMessage = (what: string, row?: string): string =>
-  `${what} is in an earlier form, which commit 3af76ff0 of Lockholm still opens and this version does not` +
-  `${row === undefined ? '' : ` (if no older version ever wrote it, its row ${row} was tampered with)`}; nothing was changed`;
+  `${what} is too old for this version: open it with Lockholm 0.3.0 first` +
+  `${row === undefined ? '' : ` (if 0.3.0 has already served it, its row ${row} was forged)`}; nothing was changed`;
 
 export class EarlierFormError extends Error {
   override readonly name = 'EarlierFormError';

@@ -56,7 +56,6 @@ test('the commands that pages for users mention exist, and have the options that
   assert.ok(mentions.length > 100);
   assert.deepEqual(
     mentions.filter(({ line }) => unknownWords(line).length > 0),
-    // The reader runs this command with an earlier version.
-    [{ path: 'docs/operate/upgrading.md', line: 'lockholm policy enforce' }],
+    [],
   );
 });

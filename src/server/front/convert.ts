@@ -2,10 +2,9 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { journalPath, nodePath } from '../../base/files/data-files.ts';
-import type { Log } from '../../base/log.ts';
 import { TileTree } from '../../base/tlog/tiles.ts';
 import { keepSegmentHeaders } from '../backup/write/journal-segments.ts';
-import { checkEarlierJournal, convertJournal } from '../convert/journal.ts';
+import { convertJournal } from '../convert/journal.ts';
 import type { Leaves } from '../convert/segments/check-segments.ts';
 import { readTile } from '../log/tree/bundle.ts';
 import { type BundleStore, bundlesInDatabase, bundlesInFolder } from '../log/tree/bundle-store.ts';
@@ -13,12 +12,10 @@ import type { JournalStore } from '../platform/audit/journal/store.ts';
 import { headOf, TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { LogAuthenticator, Rows } from '../platform/database/rows-contract.ts';
-import type { SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { StartContext } from '../settings/start-context.ts';
 
 interface ConvertingFront extends StartContext {
   readonly journalStore: JournalStore;
-  readonly sqlite: SqliteStore | undefined;
   readonly postgres: PostgresStore | undefined;
   readonly rows: Rows;
   readonly authenticator: LogAuthenticator;
@@ -37,13 +34,9 @@ async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Le
   };
 }
 
-/** MUST be called before a single server's database is opened, which migrates it. */
-export const checkBeforeMigration = (data: string, log: Log): Promise<void> =>
-  checkEarlierJournal(data, (rows) => openTree(rows, bundlesInFolder(data)), log);
-
-/** Moves the segment files of an earlier release, or of a restore, into the journal's store. */
+/** Moves the segment files of a restore into the journal's store. */
 export async function importSegmentFiles(front: ConvertingFront): Promise<void> {
-  const { settings, rows, sqlite, postgres, isRestored } = front;
+  const { settings, rows, postgres, isRestored } = front;
   const folder = journalPath(settings.data);
   // A node reads only the files of the restore that has filled its database.
   if (postgres !== undefined && !(isRestored && existsSync(folder))) return;
@@ -51,7 +44,6 @@ export async function importSegmentFiles(front: ConvertingFront): Promise<void> 
     ...front,
     folder,
     store: front.journalStore,
-    database: sqlite,
     keepHeaders: (headers, size) => keepSegmentHeaders(rows, headers, size),
     openTree: () =>
       openTree(rows, postgres ? bundlesInDatabase(postgres.database) : bundlesInFolder(settings.data)),

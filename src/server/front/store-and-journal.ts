@@ -21,7 +21,6 @@ import { NodeCommits } from '../backup/nodes/node-commits.ts';
 import { replaceData } from '../backup/recover/replace-data.ts';
 import { CommitTracker } from '../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../convert/earlier-rows.ts';
-import { checkLastCommit, convertTreeHeads } from '../convert/tree-heads.ts';
 import { HistoryFile } from '../log/history/history-file.ts';
 import { offerJournal } from '../log/journal-token.ts';
 import { allTables, tables } from '../operator/subsystems.ts';
@@ -38,7 +37,6 @@ import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { requireStateOfJournal } from '../seal/domain-keys/state-row.ts';
 import { endedSeal, fenceSeal } from '../seal/fence.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { checkBeforeMigration } from './convert.ts';
 import { connectToPostgres, waitForRestore } from './postgres.ts';
 
 /** How long to wait for the lock, which a killed front may hold for a moment longer. */
@@ -50,14 +48,13 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const postgres =
     settings.store === null ? undefined : await connectToPostgres(settings.store, settings, log);
-  if (postgres === undefined) await replaceData(data).then(() => checkBeforeMigration(data, log));
+  if (postgres === undefined) await replaceData(data);
   const sqlite = postgres === undefined ? await openSqliteStore(storePath(data)) : undefined;
   const database = closing.adopt(postgres ?? assertDefined(sqlite, 'store'), (open) => open.close());
   if (sqlite !== undefined) {
     await refuseEarlierRows(sqlite, 'the database');
     await waitForRestore(undefined, settings, log);
   }
-  await convertTreeHeads(data);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
   const identity = { node, home, clock, encodeEvent: createEncoder(node) };
@@ -73,7 +70,6 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   /** A node calls this once it has passed the gate. */
   const checkStore = async (): Promise<void> => {
     if (postgres !== undefined) await refuseEarlierRows(postgres, 'the database');
-    if (postgres !== undefined) await checkLastCommit(data, postgres.gate);
     await requireStateOfJournal(journalStore, database);
   };
   const journalOperation = postgres && (await offerJournal(journal, data, closing));

@@ -5,7 +5,6 @@ import type { Log } from '../../base/log.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import { backupTable } from '../backup/record.ts';
 import { isInPlace, readPendingRestore, verifyRestored } from '../backup/restore/pending-restore.ts';
-import { convertSnapshots } from '../convert/earlier-snapshots.ts';
 import { checkRowsAtStart, followJournal } from '../log/check-rows.ts';
 import { openCustodians } from '../operator/custodians/start.ts';
 import type { Audit, StartupRecovery } from '../platform/audit/open-audit.ts';
@@ -58,9 +57,7 @@ export async function unseal(
   const isRestored = restore !== undefined && !isInPlace(restore);
   await importSegmentFiles({ ...opening, ...storage, postgres, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
-  const recovery = await audit.begin(authenticator, (unchecked) =>
-    convertSnapshots({ ...opening, store: unchecked, authenticator, journal: audit.journal }),
-  );
+  const recovery = await audit.begin(authenticator);
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);

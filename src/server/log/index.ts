@@ -1,6 +1,6 @@
 /** The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal. */
 
-import { earlierTables } from '../convert/earlier-snapshots.ts';
+import { earlierTables } from '../convert/earlier-rows.ts';
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { bundleTable, tileTable, treeTable } from '../platform/audit/tree-rows.ts';
 import type { Store } from '../platform/database/contract.ts';

@@ -39,7 +39,7 @@ export function byHand(repository: WritableRepository) {
     /** Writes or replaces a point, whose time is its number. The first has a snapshot, as has any without changes. */
     async point(number: number, changes: Partial<Point> = {}, records: Records = []): Promise<Point> {
       const outline = { number, time: number, previous, timeline: '', position: '0', journal: EMPTY_JOURNAL };
-      const own = { id: 'a', repository: 'repo', schema: 11, hasChanges: number > 1 };
+      const own = { id: 'a', repository: 'repo', schema: 13, hasChanges: number > 1 };
       const point = { ...pointOfOutline(outline, 1), ...own, ...changes };
       if (!point.hasChanges) await archive(snapshotName(point), records, point);
       previous = (

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EarlierFormError } from '../../../src/base/earlier-form.ts';
 import { laterCallsPath, pendingRestorePath } from '../../../src/base/files/data-files.ts';
-import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { copyName, numberedName, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { endRestore } from '../../../src/server/backup/restore/finish.ts';
 import { lockPartialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
@@ -77,7 +76,7 @@ test('a backup for another seal, or of a later or an earlier version, is refused
   await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   await point(1, { schema: 1000 });
   await refuses({}, { code: 'newer' });
-  await point(1, {}, [row('account', FIRST_ACCOUNT, {})]);
+  await point(1, {}, [row('last-usage', 'position/a', {})]);
   await refuses({}, EarlierFormError);
   await writeFile(join(folder, 'manifest.json'), '{}');
   await refuses({ backup: folder }, EarlierFormError);

@@ -1,16 +1,11 @@
-/** test/system/fixtures/ converts whole folders of commit 3af76ff0. */
+/** test/system/fixtures/ converts the segments of whole restores. */
 
 import assert from 'node:assert/strict';
-import { copyFile, mkdir, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { journalPath, storePath } from '../../../src/base/files/data-files.ts';
 import type { TileTree } from '../../../src/base/tlog/tiles.ts';
-import {
-  checkEarlierJournal,
-  convertJournal,
-  type JournalConversion,
-} from '../../../src/server/convert/journal.ts';
+import { convertJournal, type JournalConversion } from '../../../src/server/convert/journal.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
 import { leafHash } from '../../../src/server/platform/audit/entry.ts';
 import { openLocalStore } from '../../../src/server/platform/audit/journal/local/store.ts';
@@ -40,14 +35,6 @@ async function setUp(t: TestContext) {
     write,
     logged,
     tree,
-    database,
-    /** Inserts an event as the migration of the outbox does. */
-    async addToOutbox({ id, envelope, body }: EncodedEvent, signed = envelope) {
-      const [mac = assert.fail()] = await authenticator.authenticate([
-        { table: 'outbox', id, version: 1, content: signed },
-      ]);
-      await database.commit({ batch: { data: Buffer.concat([envelope, Buffer.from('\n'), body]), mac } });
-    },
     /** `step` runs before and after each durable step. */
     async convert(step: () => void = () => undefined, isRestored = false) {
       const store = await openLocalStore(folder, database);
@@ -65,11 +52,6 @@ async function setUp(t: TestContext) {
         isRestored,
         store,
         authenticator,
-        database: {
-          batchIds: () => database.batchIds(),
-          batches: (...args) => database.batches(...args),
-          dropBatches: stepped((ids: readonly bigint[]) => database.dropBatches(ids)),
-        },
         openTree: async () => ({ tree: tree as TileTree, first: 0 }),
         keepHeaders: stepped(async () => undefined),
         log: { info: (_, facts) => logged.push(facts), warn: (_, facts) => logged.push(facts) },
@@ -84,23 +66,21 @@ async function setUp(t: TestContext) {
   };
 }
 
-test('a conversion that is killed at any step continues, and has each entry and each event of the outbox once', async (t) => {
+test('a conversion that is killed at any step continues, and has each entry once', async (t) => {
   let steps = 0;
   for (let wasKilled = true; wasKilled; steps += 1) {
-    const { folder, events, logged, addToOutbox, convert, entries } = await setUp(t);
-    const pending = event();
-    for (const each of [events[5] ?? assert.fail(), pending]) await addToOutbox(each);
+    const { folder, events, logged, convert, entries } = await setUp(t);
     let left = steps;
     wasKilled = await convert(() => assert.ok(left-- > 0, 'killed')).then(
       () => false,
       (error) => assert.match(error.message, /killed/) ?? true,
     );
     await convert();
-    assert.deepEqual(await entries(), [...events, pending].map(text));
+    assert.deepEqual(await entries(), events.map(text));
     assert.doesNotMatch((await readdir(folder)).join(), /\.log|\.bodies/);
     assert.deepEqual(logged[0], { entries: 0, segment: 1, segments: 3 });
   }
-  assert.ok(steps > 12);
+  assert.ok(steps > 6);
 });
 
 test('an entry that is not in the tree gets no MAC, and the conversion continues with a good copy', async (t) => {
@@ -113,16 +93,8 @@ test('an entry that is not in the tree gets no MAC, and the conversion continues
   assert.deepEqual(await entries(), events.map(text));
 });
 
-test('a forged event in the outbox, a damaged file and a missing segment are refused', async (t) => {
-  const { folder, database, events, write, addToOutbox, convert } = await setUp(t);
-  for (const forge of [
-    () => addToOutbox(event(), event().envelope),
-    () => addToOutbox({ ...event(), body: event().body }),
-  ]) {
-    await forge();
-    await assert.rejects(convert(), /row outbox \S+ is not authentic/);
-    await database.dropBatches(await database.batchIds());
-  }
+test('a damaged file and a missing segment are refused', async (t) => {
+  const { folder, events, write, convert } = await setUp(t);
   const path = join(folder, '000000000002.bodies');
   await writeFile(path, (await readFile(path)).fill(1, 300, 310));
   await assert.rejects(convert(), /000000000002.bodies, byte 160/);
@@ -163,17 +135,6 @@ test('a placeholder is reported, and is refused in the last segment', async (t) 
   await write(events.with(3, lost));
   await convert();
   assert.deepEqual(logged.at(-1), { count: 1, first: [3] });
-});
-
-test('damage is refused before the database is migrated', async (t) => {
-  const data = await temporaryFolder(t);
-  await mkdir(journalPath(data));
-  await writeSegments(journalPath(data), [[[event()]], [[event()]]]);
-  await copyFile(new URL('../../vectors/store/schema-9.db', import.meta.url), storePath(data));
-  const check = () => checkEarlierJournal(data, async () => undefined, { info() {} });
-  await check();
-  await truncate(join(journalPath(data), '000000000000.log'), 300);
-  await assert.rejects(check(), /audit repair of the release that wrote the folder/);
 });
 
 test('files are not deleted if the journal has not imported any', async (t) => {

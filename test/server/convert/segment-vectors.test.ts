@@ -45,7 +45,7 @@ async function written(t: TestContext, version: string): Promise<string> {
 describe('the segment vector', () => {
   it('of version 1 is refused, and not truncated as a torn write', async (t) => {
     const folder = await written(t, '1');
-    await assert.rejects(collect(readSegments(folder)), /commit 3af76ff0/);
+    await assert.rejects(collect(readSegments(folder)), /Lockholm 0\.3\.0/);
     for (const [name, bytes] of Object.entries(versions[1] ?? {}))
       assert.equal((await readFile(join(folder, name))).toString('hex'), bytes, name);
   });

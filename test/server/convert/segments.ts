@@ -1,4 +1,4 @@
-/** Writes segment files as commit 3af76ff0 did. */
+/** Writes segment files as a restore leaves them. */
 import { writeFile } from 'node:fs/promises';
 import { encodeRecords } from '../../../src/server/convert/segments/records.ts';
 import {

@@ -1,7 +1,8 @@
 /**
  * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes
  * them any more. They are converted when a key is read, so members and backups of both versions agree without a
- * migration. This cannot be in `convert/`, because only an unlocked HSM can read its store.
+ * migration. So a store that 0.3.0 has opened still has them, and without this its keys would lose their protection.
+ * This cannot be in `convert/`, because only an unlocked HSM can read its store.
  */
 import { createHash, type KeyObject } from 'node:crypto';
 import { TEMPORARY_KEY_SIZE } from '../../algorithms/key-wrap.ts';

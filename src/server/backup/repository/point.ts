@@ -68,7 +68,10 @@ export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<s
   return { ...point, pending: [...pending], ...(isFinal && isComplete && { isFinal }) };
 }
 
-/** Before schema 11, the `outbox` records of a point could also name events that its journal has. */
+/**
+ * Before schema 11, the `outbox` records of a point could also name events that its journal has. Such a point is not
+ * restored, but it is still the newest one if 0.3.0 converted the server while its repository was away.
+ */
 export const mayRepeatEvents = ({ schema }: Point): boolean => schema < 11;
 
 /** The part of a point that is readable without the seal: enough to continue after it, and nothing that names anything. */

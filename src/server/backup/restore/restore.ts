@@ -42,7 +42,7 @@ import type { Archive } from '../repository/archive.ts';
 import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
-import { mayRepeatEvents, rowOfRecord, staleClusterText } from '../repository/point.ts';
+import { rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName, pointName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
@@ -290,8 +290,6 @@ async function appendUnnumbered(
   point: Point,
   events: Map<string, EncodedEvent>,
 ): Promise<void> {
-  if (events.size > 0 && mayRepeatEvents(point))
-    for await (const { id } of readSegments(journalPath(files.folder))) events.delete(id);
   const { size, last } = point.journal;
   const records = encodeRecords([...events.values()], size - last.first);
   for (const kind of KINDS)

@@ -71,8 +71,7 @@ const matchesHash = (header: Buffer): boolean =>
   hash('sha256', header.subarray(0, CHECKED), 'buffer').equals(header.subarray(CHECKED, HEADER_SIZE));
 
 /** Whether an intact header has an earlier version. Its records would be mistaken for torn writes or damage. */
-export const isEarlierSegment = (header: Buffer): boolean =>
-  header.readUInt32BE(8) < VERSION && matchesHash(header);
+const isEarlierSegment = (header: Buffer): boolean => header.readUInt32BE(8) < VERSION && matchesHash(header);
 
 /** Parses and checks a header. Throws EarlierFormError, or JournalError `corrupt` if it is damaged or newer. */
 export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string): SegmentHeader {
@@ -98,8 +97,7 @@ export function damaged(path: string, offset: number, why: string): JournalError
   return new JournalError(
     'corrupt',
     `The audit log is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. To get this file back, ` +
-      'run lockholm backup restore into a new folder, and copy both files of the segment from its folder journal/. If no backup ' +
-      'has them, run lockholm audit repair of the release that wrote the folder. ' +
+      'run lockholm backup restore into a new folder, and copy both files of the segment from its folder journal/. ' +
       'To continue without any events, replace the folder journal/ with an empty one, and keep it.',
   );
 }

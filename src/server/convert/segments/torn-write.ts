@@ -2,6 +2,9 @@
  * Distinguishes a torn write from damage. The journal writes one batch at a time to both files, over zeros, and begins
  * the next only when both are durable. So a kill or a power cut may leave sectors of the last write unwritten, but no
  * part of a later write. Anything else is damage, which is never truncated: docs/internals/formats/journal-segments.md, "Recovery".
+ *
+ * No server of 0.3.0 writes such files itself. This stays because 0.3.0 read every restored folder by these rules, and
+ * its backups continue segments that commit 3af76ff0 began.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { ENVELOPE_MAX } from '../../platform/audit/event.ts';

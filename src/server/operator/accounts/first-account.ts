@@ -10,7 +10,7 @@ import { readFileIfExists, replaceFileDurably } from '../../../base/files/durabl
 import { FIRST_ACCOUNT, type Region, rootArn } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
-import { markSearched, newStoreMark } from '../../convert/earlier-rows.ts';
+import { newStoreMark } from '../../convert/earlier-rows.ts';
 import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable, getAccount, newAccount } from '../../platform/auth/accounts.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';
@@ -48,7 +48,6 @@ const ROW_ID = 'first-access-key';
 /** Creates the first account if needed, and updates the files for AWS clients. Call it once the server listens. */
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
-  await markSearched(rows);
   const first = await rows.get(firstKeyTable, ROW_ID);
   // With custodians, a removed or rolled-back row must not yield a new root access key.
   if (first?.value.written || (await getRules(rows)) !== undefined) return keepClientConfig(parts);
@@ -60,7 +59,6 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
 
 /** Creates the first account of several nodes. It has no access key, because a node's disk is no place for one. */
 export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
-  await markSearched(rows);
   if ((await getAccount(rows, FIRST_ACCOUNT)) !== undefined || (await getRules(rows)) !== undefined) return;
   const created = events.clock.now();
   const account = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });

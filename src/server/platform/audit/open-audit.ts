@@ -37,10 +37,9 @@ export interface Audit extends Views {
   readonly missingEntries: number;
   /**
    * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other event is
-   * appended and any request served. `convert` runs once the journal is open, before anything derived from it is read.
-   * Rejects with JournalError or StoreError.
+   * appended and any request served. Rejects with JournalError or StoreError.
    */
-  begin(authenticator: LogAuthenticator, convert?: (store: Store) => Promise<void>): Promise<StartupRecovery>;
+  begin(authenticator: LogAuthenticator): Promise<StartupRecovery>;
   /** Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop it. */
   lead(rows: Rows): () => Promise<void>;
   /** Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop that. */
@@ -76,7 +75,7 @@ const CHECK_EVERY = 10;
 const REFUSAL_MS = 10_000;
 
 export function openAudit(options: AuditOptions): Audit {
-  const { journal, encodeEvent, store, home, clock, report, tickMs = 1000 } = options;
+  const { journal, encodeEvent, home, clock, report, tickMs = 1000 } = options;
   const record = (name: string, facts: JsonObject) =>
     journal.append(encodeEvent(lockholmEvent(name, home, clock.now(), facts)));
   let begun: RowAuthenticator | undefined;
@@ -125,13 +124,12 @@ export function openAudit(options: AuditOptions): Audit {
     get missingEntries() {
       return found.missingEntries;
     },
-    async begin(authenticator, convert) {
+    async begin(authenticator) {
       await journal.open(authenticator, options.node);
       // The batches of the last run decide what the journal has, and when it ended.
       await journal.catchUp();
       stopping.defer(() => journal.catchUp().catch(report));
       found.lastTime = journal.lastTime;
-      await convert?.(store);
       begun = authenticator;
       await follower.advance();
       found.missingEntries = follower.missingEntries;

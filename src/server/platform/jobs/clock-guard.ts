@@ -22,7 +22,7 @@ export interface ClockDoubt {
   readonly known: number;
   /** The clock reading after the latest jump. */
   readonly seen: number;
-  /** The sum of the jumps, in milliseconds. Commit 3af76ff0 did not store it. */
+  /** The sum of the jumps, in milliseconds. Commit 3af76ff0 did not store it, and 0.3.0 kept its row. */
   readonly ahead?: number;
   /** Set if the clock jumped under a running process. */
   readonly wasRunning?: true;

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/server/platform/database/postgres/migrate.ts';
 import { DatabaseSpace } from '../../../../src/server/platform/database/postgres/space.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
-import { FIRST_SCHEMA, newestSchema } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { assertRefusesMalformedCalls } from './malformed-calls.ts';
 
 const address = parsePostgresUrl('postgres://user@localhost/keys');
@@ -68,7 +68,7 @@ const refusals = [
   ],
   [
     'an earlier schema',
-    withSchema(FIRST_SCHEMA - 1),
+    withSchema(OLDEST_SCHEMA - 1),
     [openPostgresStore, upgrade],
     { code: 'earlier-schema' },
   ],

@@ -18,7 +18,7 @@ import type {
   Reply,
   Request,
 } from '../../../../src/server/platform/database/sqlite/messages.ts';
-import { FIRST_SCHEMA, newestSchema } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { Service } from '../../../../src/server/platform/database/sqlite/service.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
@@ -76,7 +76,7 @@ function alter(path: string, sql: string): void {
 
 for (const [what, sql, code, message] of [
   ['of another program', 'PRAGMA application_id = 1', 'corrupt', /another program/],
-  ['of an earlier schema', `PRAGMA user_version = ${FIRST_SCHEMA - 1}`, 'earlier-schema', /store\.db/],
+  ['of an earlier schema', `PRAGMA user_version = ${OLDEST_SCHEMA - 1}`, 'earlier-schema', /store\.db/],
   [
     'of the next schema',
     `PRAGMA user_version = ${newestSchema() + 1}`,

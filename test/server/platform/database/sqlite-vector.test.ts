@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { FIRST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { temporaryFolder } from './temporary.ts';
 
 const vectors = join(import.meta.dirname, '../../../vectors/store');
-const migrations = join(import.meta.dirname, '../../../../src/server/platform/database/sqlite/migrations');
 const key = (n: number) => `000000000000/eu-central-1/key-${n}`;
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
 
 describe('stores of each schema', () => {
-  it('are kept as vectors, one for each schema', () => {
-    const schemas = readdirSync(migrations).map((_, i) => `schema-${FIRST_SCHEMA + i}.db`);
+  it('are kept as vectors, one for each schema since 0.3.0', () => {
+    const length = newestSchema() - OLDEST_SCHEMA + 1;
+    const schemas = Array.from({ length }, (_, i) => `schema-${OLDEST_SCHEMA + i}.db`);
     assert.deepEqual(readdirSync(vectors).toSorted(), schemas.toSorted());
   });
 

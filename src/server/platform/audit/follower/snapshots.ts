@@ -44,8 +44,6 @@ export interface Position {
   readonly leaf?: string | undefined;
   /** For the states of rows, the number of the last change. */
   readonly sequence?: number | undefined;
-  /** While a conversion is unfinished, the id of the last row that it has read, and a hash of all of them. */
-  readonly converted?: readonly [id: string, hash: string] | undefined;
 }
 
 interface Root extends Position, Tree {

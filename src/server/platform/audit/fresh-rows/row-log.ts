@@ -234,6 +234,7 @@ export class RowLog {
     }
     await verify();
     // A single server of commit 3af76ff0 numbered its changes, because it could append them late or twice.
+    // 0.3.0 converted its log entry by entry, so they are still in it.
     const rows = changes.sort((a, b) => a.sequence - b.sequence).flatMap((change) => change.rows);
     const apply = rows.length > 0 ? await this.#prepare(rows) : undefined;
     apply?.();

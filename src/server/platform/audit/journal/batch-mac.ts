@@ -32,6 +32,7 @@ export function verifyBatches(
   const verify = async ({ data, mac }: LogBatch): Promise<boolean> => {
     if (mac.length !== MAC_SIZE) {
       // Nodes of commit 3af76ff0 had an engine authenticate each batch, and some may be waiting after an upgrade.
+      // Those nodes ran beside the first ones of 0.3.0, so a finished conversion does not prove that none is left.
       const facts = macFacts('log/batch', id, hash('sha256', data, 'buffer'));
       return (await authenticator.verify([{ ...facts, mac }]))[0] === true;
     }

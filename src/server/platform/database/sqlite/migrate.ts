@@ -9,11 +9,13 @@ import { StoreError } from '../contract.ts';
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
 /** "LkHm": sqlite.org/fileformat2.html, section 1.2.17. */
 const APPLICATION_ID = 0x4c6b486d;
-/** The number of the first file, which creates the whole schema. A database with a lower one is refused. */
+/** The number of the first file, which creates the whole schema. */
 export const FIRST_SCHEMA = 9;
+/** The schema of version 0.3.0. A lower one is refused, so the files up to this one only run on a new database. */
+export const OLDEST_SCHEMA = 13;
 
 /** A new database has the number 0. */
-export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < FIRST_SCHEMA;
+export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
 
 interface Migration {
   readonly version: number;

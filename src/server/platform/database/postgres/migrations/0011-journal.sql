@@ -57,11 +57,6 @@ BEGIN
 END $$;
 
 -- The gate: docs/internals/formats/store-postgres.md, "The gate".
-DO $$ BEGIN
-  IF EXISTS (SELECT FROM lockholm.head WHERE lost <> '{}' OR unrecorded <> '{}') THEN
-    RAISE 'it has lost commits: settle that with the earlier release first';
-  END IF;
-END $$;
 ALTER TABLE lockholm.head
   DROP lost,
   DROP unrecorded,

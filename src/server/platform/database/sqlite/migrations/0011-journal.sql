@@ -5,6 +5,4 @@ CREATE TABLE log_batch (
   mac  BLOB NOT NULL
 ) STRICT;
 
--- The conversion of the journal takes these events from here (server/convert/journal.ts).
-INSERT INTO log_batch SELECT seq, CAST(envelope || x'0a' || body AS BLOB), mac FROM outbox;
 DROP TABLE outbox;
