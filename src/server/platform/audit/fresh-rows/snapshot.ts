@@ -7,7 +7,7 @@ import { emptied, type Position, type Snapshot, Snapshots } from '../follower/sn
 import { ABSENT, type KeyAndState, StateMap } from './state-map.ts';
 
 /** A start reads all pages, so they are large. */
-export const rowSnapshots = (store: Store, authenticator: RowAuthenticator): Snapshots =>
+const rowSnapshots = (store: Store, authenticator: RowAuthenticator): Snapshots =>
   new Snapshots({ store, authenticator, name: 'states', pageBytes: 64 * 1024 });
 
 const KEYS_PER_STEP = 500;

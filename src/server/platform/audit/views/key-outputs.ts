@@ -45,7 +45,7 @@ export const outputCounts: Reducer<number> = {
 };
 
 /** Callers choose the names of their sessions, and could add a count with each. So a role's sessions share one. */
-export function countName(clear: string, principal: string): string {
+function countName(clear: string, principal: string): string {
   const isSession = principal.startsWith('arn:aws:sts:');
   return `${clear} ${isSession ? `${principal.slice(0, principal.lastIndexOf('/') + 1)}*` : principal}`;
 }

@@ -12,7 +12,7 @@ import { type KeyOutputs, keyOutputsIn, outputCounts } from './key-outputs.ts';
 import { type KeyUsage, keyUsage, trackingStart } from './last-usage.ts';
 
 /** The name of the snapshot. */
-export const VIEWS = 'views';
+const VIEWS = 'views';
 
 export interface LastUsage {
   /** The last successful cryptographic use of the key. */

@@ -9,7 +9,7 @@ import type { Rows } from '../rows-contract.ts';
 import { Reads } from './reads.ts';
 
 /** Reads rows without checking their MACs, so they may be used for advice only. */
-export type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
+type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 
 /** Opens the rows of a store. With `isLive`, a server may be using it, or was killed. */
 export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows {
