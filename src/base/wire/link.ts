@@ -1,7 +1,11 @@
 /**
- * Requests and replies over one socket, in frames (docs/internals/formats/engine-frames.md). Both ends can send requests. Request
- * codes are 1 to 127, and a reply has its request's code plus 128. An error reply has code 0, the u8 number of
- * the error in the protocol's `LinkErrors`, and a message.
+ * Requests and replies over one socket, in frames (docs/internals/formats/engine-frames.md). Both ends can
+ * send requests. Request codes are 1 to 127, and a reply has its request's code plus 128. An error reply has
+ * code 0, the u8 number of the error in the protocol's `LinkErrors`, and a message.
+ *
+ * Each request has an id, so many can be in flight, and replies can come in any order. The other end may hang
+ * or be hostile, and must not block a caller for ever or fill this process's memory. So every call has a
+ * deadline, the link stops reading while too many requests are unanswered, and a malformed frame closes it.
  */
 
 import type { Socket } from 'node:net';

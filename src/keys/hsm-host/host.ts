@@ -1,4 +1,11 @@
-/** The set of running HSMs, and the handlers of the server's requests. */
+/**
+ * Runs the HSMs of one machine for the server, and handles the server's requests.
+ *
+ * An HSM can crash or be locked at any moment, so a fixed sequence of commands would often stop halfway.
+ * Instead, the server states which HSMs should run. Whenever the status of one changes, the host reports it
+ * to every node, and does what its cluster still needs: it connects the members, restores a backup, or
+ * updates the member list. Messages that are reserved for the leader are refused from any other node.
+ */
 
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';

@@ -1,6 +1,9 @@
 /**
- * One HSM process. It is started in a sandbox with its files and the host secret, health-checked, and restarted when it
- * exits. The host keeps the status that the HSM last reported.
+ * Supervises one HSM process. Its sandbox lets an HSM open neither files nor ports, so the host does both.
+ *
+ * The host passes the open files and the host secret to a new process, and then each client's socket. It
+ * checks the HSM's health every ten seconds, kills it if it hangs, and restarts it when it exits. Between
+ * checks, the host reports the last status that it received.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -54,7 +57,7 @@ const START_MS = 600_000;
 
 type Description = HostReply<'describe'>;
 
-/** Supervises one HSM. The constructor opens its port and requests the secret, whose arrival starts the process. */
+/** The constructor opens the HSM's port and requests the secret, whose arrival starts the process. */
 export class HostedHsm {
   request: RunRequest;
   /** The size of its files at the last health check. */
@@ -141,7 +144,7 @@ export class HostedHsm {
     };
   }
 
-  /** Whether the HSM is locked, halted or zeroized. A full disk is not reported then, as the state matters more. */
+  /** Whether the HSM is locked, halted or zeroized. That matters more than a full disk, and hides it. */
   get #isIdle(): boolean {
     return this.state === 'locked' || this.state === 'halted' || this.state === 'zeroized';
   }
@@ -227,7 +230,7 @@ export class HostedHsm {
     });
   }
 
-  /** Whether more growth would take the reserve, or the space of other accounts (docs/internals/decisions/ledger.md). */
+  /** Whether more growth would take the disk's reserve, or the space of other accounts. */
   #isOutOfSpace(): boolean {
     const { limit } = this.request;
     const free = freeSpace(this.#parts.data);
@@ -253,7 +256,7 @@ export class HostedHsm {
     await this.#link.call('setHasReplica', { hasReplica });
   }
 
-  /** Without this, an HSM would stay `behind` for ever if a member was deleted or its host lost after the start. */
+  /** Keeps an HSM from staying `behind` for ever if a member is deleted or its host lost after the start. */
   async stopWaitingForLostMembers(): Promise<void> {
     if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });
   }

@@ -1,6 +1,10 @@
 /**
- * Client connections. TLS terminates inside the HSM. A connection's login determines which messages it may send, and
- * the session ends when the connection closes.
+ * Serves the clients of an HSM. The host accepts their sockets, but TLS terminates here, inside the HSM.
+ * Otherwise the host would see passwords and plaintext.
+ *
+ * Each connection has at most one login, which ends when the connection closes. Before a request is decoded,
+ * `#admit` checks that the HSM's state and the user's role allow it (protocol/messages.ts). Connections
+ * without a login are limited in number, frame size and idle time, so that they cannot crowd out the users.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';

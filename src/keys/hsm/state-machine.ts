@@ -1,4 +1,8 @@
-/** One HSM: the requests of host and clients that take it from one state to the next (lifecycle.ts). */
+/**
+ * Takes one HSM from state to state (lifecycle.ts). Altered or outdated files could bring back a deleted key
+ * or password. So the HSM becomes active only after it has authenticated its store, and compared it with the
+ * host's rollback mark. A rollback halts it. Tampering halts or erases it, as the tenant has chosen.
+ */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/wire/process-log.ts';
@@ -51,7 +55,6 @@ const HOW_TO_RECOVER =
 const WAITS_FOR_SPACE = `${DISK_FULL}. The HSM starts automatically once there is free space.`;
 const DISK_RETRY_MS = 1_000;
 
-/** Starts, unlocks, restores and stops the HSM, and responds to tampering and rollbacks. */
 export class HsmStateMachine {
   readonly backups = new BackupTransfer();
   readonly exports = new ExportReceipts();
@@ -289,7 +292,7 @@ export class HsmStateMachine {
     this.#lifecycle.enter('uninitialized');
   }
 
-  /** Opens the store without throwing on tampering: `#open` has already responded, and no client is waiting. */
+  /** Does not throw on tampering, because `#open` has already responded and no client is waiting. */
   #openAtStart(key: KeyObject): void {
     try {
       this.#open(key, ({ wraps }) => openWithHostSecret(wraps, this.#options.hostSecret) !== undefined);
@@ -313,8 +316,8 @@ export class HsmStateMachine {
   }
 
   /**
-   * A change of credentials may have been interrupted before the store was rewritten: then the credential that just
-   * opened the store is revoked, and must not unlock it.
+   * If a change of credentials was interrupted, a revoked one may just have opened the store. It must not
+   * unlock the HSM.
    */
   #requireCurrent(opens: (facts: Superblock) => boolean): void {
     try {

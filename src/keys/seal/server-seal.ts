@@ -1,4 +1,11 @@
-/** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
+/**
+ * The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes.
+ *
+ * The seal has the root key, without which no stored key can be opened. Each of its slots is one way to open
+ * it: a file, a program, or a quorum of custodians. A bad change could lock the operator out for good, so it
+ * takes two calls. `prepare` builds the new seal in memory, and `apply` replaces the file, unless that was
+ * changed from outside. A rotation keeps the earlier seal in a file of its own, for older backups.
+ */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

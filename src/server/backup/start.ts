@@ -1,4 +1,11 @@
-/** Connects backups with the store, the journal and the services. */
+/**
+ * Connects backups with the store, the journal and the services.
+ *
+ * A backup reads from almost every part of the server, and those parts must not delete what it has yet to
+ * copy. This file collects them into one `BackupSource`, and creates the writers: one for the repository, and
+ * one for lone snapshots. In return the server gets `mayRemove`, to ask before it deletes content, and
+ * `start`, which rejects if the server is behind its repository.
+ */
 
 import { relative, sep } from 'node:path';
 import { freeSpace } from '../../base/files/disk-space.ts';

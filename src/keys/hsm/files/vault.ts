@@ -1,6 +1,13 @@
 /**
- * The objects of an open store in memory, each with its last change and the position of its record. Replication and
- * rollback marks are left to the caller (UnlockedHsm.commit).
+ * Holds the objects of an open store in memory: keys, users, members and so on. Each change is appended to
+ * the store's log before it is applied, and a start replays that log.
+ *
+ * Two members can change the same object concurrently, and must still end with the same value. So each change
+ * has a logical clock, and the change with the highest clock wins. It also has the id of the HSM that made
+ * it, and a sequence number, from which a member can work out which changes another lacks.
+ *
+ * A log that only grew would keep deleted keys for ever, so their records are overwritten in place.
+ * Replication and rollback marks are left to the caller (UnlockedHsm.commit).
  */
 import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -1,5 +1,11 @@
 /**
- * Connections with the other members (docs/internals/formats/hsm-protocol.md, "Members"), over sockets that the host provides.
+ * Replicates changes between the members of a cluster, so that the loss of one HSM loses no key
+ * (docs/internals/formats/hsm-protocol.md, "Members").
+ *
+ * The host provides the sockets, but must not see the keys or pose as a member. So each link is mutual TLS,
+ * and an HSM sends changes only to a peer whose public key was approved for the cluster. Each end first
+ * states which changes it has. The other sends the missing ones, and from then on every new one, in order. If
+ * a change cannot be applied, the link closes, and the next link starts again from that comparison.
  */
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';

@@ -11,7 +11,7 @@ import type { Tables } from '../../platform/database/table.ts';
 import { type Archive, openPoint } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import { listNumbered, type Repository, readIdentity } from '../repository/repository.ts';
-import { openAuthentic } from '../write/point-writer.ts';
+import { openAuthentic } from '../write/authentic.ts';
 import type { RollParts } from './roll-forward.ts';
 import type { StoredState } from './stored-state.ts';
 

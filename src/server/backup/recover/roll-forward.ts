@@ -31,7 +31,7 @@ import { type Archive, ArchiveWriter, readRecords } from '../repository/archive.
 import { readCopy } from '../repository/copies.ts';
 import { outlineOf, type Point, type RecordHead, rowOfRecord } from '../repository/point.ts';
 import { copyName, endName, pointName, putFile, type Repository } from '../repository/repository.ts';
-import { openAuthentic } from '../write/point-writer.ts';
+import { openAuthentic } from '../write/authentic.ts';
 import { hasPoint } from '../write/session.ts';
 import type { SealedSource } from '../write/source.ts';
 

@@ -1,4 +1,18 @@
-/** Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal. */
+/**
+ * Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal.
+ *
+ * A server must never start on half a restore, so the work is done in a temporary folder, which is renamed at
+ * the end. The steps are:
+ *
+ * 1. Choose the point, and the snapshot and points that lead to it (plan.ts).
+ * 2. Apply those in order, which gives the rows and the journal.
+ * 3. Copy the objects, volumes and HSM images that belong to that point. Missing content is reported as a
+ *    loss, and does not fail the restore.
+ * 4. Write the pending restore (pending-restore.ts).
+ *
+ * No engine runs here, so only hashes are checked. The pending restore carries the MACs of the archives to
+ * the first start, which verifies them before it serves any request.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,14 @@
-/** Captures volumes and snapshots for backups, and drops the captures that are no longer needed. */
+/**
+ * Captures volumes and snapshots for backups, and drops the captures that are no longer needed.
+ *
+ * Clients keep writing while a volume is copied, so a direct copy would mix blocks from different times. A
+ * backup therefore copies a capture, which has three parts: a frozen clone on the volume host, a manifest
+ * with the hashes of its blocks, and a row. A full capture lists every block. A differential capture lists
+ * only the blocks that differ from a full one, its base (changes.ts).
+ *
+ * The row is written last and deleted first. A crash therefore leaves at most a clone and a manifest without
+ * a row, and the next `drop` removes those.
+ */
 
 import { hash, randomUUID } from 'node:crypto';
 import { type Clock, DAY_MS } from '../../../base/clock.ts';

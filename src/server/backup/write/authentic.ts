@@ -1,9 +1,36 @@
-/** Checks the MAC of a summary that has been read. */
+/** Checks the MACs of what a running server reads back from its repository, which may have been forged. */
+import type { Row } from '../../platform/database/contract.ts';
 import { provesRotation } from '../../seal/rotation-record.ts';
-import { BackupError, ReplacedError } from '../errors.ts';
-import { type Archive, isOutline, proofRow } from '../repository/archive.ts';
-import type { Point } from '../repository/point.ts';
-import type { SealedSource } from './source.ts';
+import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
+import {
+  type Archive,
+  isOutline,
+  openArchive,
+  openPoint,
+  proofRow,
+  readRecords,
+} from '../repository/archive.ts';
+import { type Point, rowOfRecord } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import type { BackupSource, SealedSource } from './source.ts';
+
+/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote it. */
+export async function openAuthentic<Summary>(
+  repository: Repository,
+  name: string,
+  source: SealedSource,
+): Promise<Archive<Summary>> {
+  const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
+    ? openPoint
+    : openArchive;
+  return requireAuthentic(
+    (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
+    source,
+  );
+}
+
+export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>
+  seal < domain.inForce.sealGeneration;
 
 /** Rejects like `openAuthentic`, but reads nothing, so an outage of the repository is never the cause. */
 export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>(
@@ -19,4 +46,25 @@ export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>
         'repository into a new folder, with the new seal; to keep this state instead, run lockholm recover --keep, and give it a new repository',
     );
   throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
+}
+
+/**
+ * Yields the rows of an archive that may name files. The archive's hash is checked only at its end, so each
+ * row's MAC is checked first. Otherwise a forged row could have any file of the data folder copied.
+ */
+export async function* readContentRows(
+  repository: Repository,
+  archive: Archive<Point>,
+  source: BackupSource,
+): AsyncGenerator<Row> {
+  async function* authentic(page: readonly Row[]): AsyncGenerator<Row> {
+    if ((await source.authenticator.verify(page)).includes(false)) throw damagedFile(archive.name);
+    yield* page;
+  }
+  const page: Row[] = [];
+  for await (const [head, body] of readRecords(repository, archive)) {
+    if (head[0] !== 'row' || head[3] === 0 || source.tableNamed(head[1]).files === 'none') continue;
+    if (page.push(rowOfRecord(head, body)) === 500) yield* authentic(page.splice(0));
+  }
+  yield* authentic(page);
 }

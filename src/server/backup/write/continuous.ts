@@ -1,4 +1,13 @@
-/** Keeps a repository up to date, and decides how long others wait for it. */
+/**
+ * Keeps a repository up to date, and decides how long calls and removals wait for it.
+ *
+ * A timer starts points, captures of volumes and maintenance. A call that must be backed up before it is
+ * answered starts a point at once with `save`, and concurrent calls share that point.
+ *
+ * A repository can fail or hang, and that must not stop the server. So a wait ends after a few seconds
+ * without progress, and no call waits while the repository is down. A failure ends the session (session.ts).
+ * The timer then opens a new one, which catches up.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';

@@ -1,6 +1,13 @@
 /**
- * Appends points to a repository. Snapshots and large content follow in the background, so that they delay no point.
- * After any failure the writer is discarded, and the next one continues from what the repository has, as after a crash.
+ * Appends points to a repository. A point has the rows and journal entries that changed since the previous
+ * point. A snapshot has all of them, so that a restore need not start from the first point.
+ *
+ * Calls that change keys or rights wait for the next point, so a large object must not delay it. A point
+ * therefore waits at most a second for the content that its rows name. It then lists that content as pending,
+ * and the copy continues in the background. Snapshots are written there too, unless the point depends on one.
+ *
+ * After any failure the writer is discarded. The next one continues from what the repository has, as after a
+ * crash.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -10,15 +17,14 @@ import type { Row, StoreCut } from '../../platform/database/contract.ts';
 import { getRotationRecord } from '../../seal/rotation-record.ts';
 import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
-import { ArchiveWriter, openArchive, openPoint, readRecords } from '../repository/archive.ts';
+import { ArchiveWriter, openPoint } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import { outlineOf, rowOfRecord, withPending } from '../repository/point.ts';
+import { outlineOf, withPending } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
-import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
-import { requireAuthentic } from './authentic.ts';
+import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
 import { ContentWriter } from './content.ts';
-import type { BackupSource, Instant, SealedSource } from './source.ts';
+import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments } from './stale-segments.ts';
 
@@ -44,24 +50,6 @@ export interface PointWriterParts {
   /** Called when the server no longer had some content of a point, or found it damaged. */
   readonly lost?: () => void;
 }
-
-/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote it. */
-export async function openAuthentic<Summary>(
-  repository: Repository,
-  name: string,
-  source: SealedSource,
-): Promise<Archive<Summary>> {
-  const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
-    ? openPoint
-    : openArchive;
-  return requireAuthentic(
-    (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
-    source,
-  );
-}
-
-export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>
-  seal < domain.inForce.sealGeneration;
 
 export class PointWriter {
   head: Archive<Point> | undefined;
@@ -354,20 +342,7 @@ export class PointWriter {
     const { repository, source } = this.#parts;
     const { content } = archive.summary;
     if (content === null || (await repository.size(content)) !== undefined) return;
-    // An archive's hash is checked only at its end. Until then, forged rows could name any file of the data folder.
-    async function* authentic(page: readonly Row[]): AsyncGenerator<Row> {
-      if ((await source.authenticator.verify(page)).includes(false)) throw damagedFile(archive.name);
-      yield* page;
-    }
-    async function* rows(): AsyncGenerator<Row> {
-      const page: Row[] = [];
-      for await (const [head, body] of readRecords(repository, archive)) {
-        if (head[0] !== 'row' || head[3] === 0 || source.tableNamed(head[1]).files === 'none') continue;
-        if (page.push(rowOfRecord(head, body)) === 500) yield* authentic(page.splice(0));
-      }
-      yield* authentic(page);
-    }
-    await this.#copyContent(archive.name, content, rows());
+    await this.#copyContent(archive.name, content, readContentRows(repository, archive, source));
   }
 
   async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {

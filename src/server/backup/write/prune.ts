@@ -21,8 +21,8 @@ import {
   withoutAlias,
 } from '../repository/repository.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
+import { openAuthentic } from './authentic.ts';
 import type { PointWriter } from './point-writer.ts';
-import { openAuthentic } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
 
 const UNUSED_AT_ONCE = 10_000;

@@ -1,4 +1,13 @@
-/** The use of a repository, from opening it until the first failure. */
+/**
+ * A session is the use of a repository, from opening it until the first failure.
+ *
+ * A server whose disk was rolled back, or that another has replaced, lacks changes that the repository has.
+ * If it wrote on, it would bury those changes, and revoked rights would work again. So a session opens only
+ * if the server has everything in the repository's newest point (`readOwnHead`).
+ *
+ * An open session writes points, takes a snapshot every day, and prunes what is past the retention. It caches
+ * what the repository contains. After a failure that may be wrong, so continuous.ts opens a new session.
+ */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -29,8 +38,8 @@ import {
   readIdentity,
 } from '../repository/repository.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
-import { requireAuthentic } from './authentic.ts';
-import { isOfEarlierSeal, PointWriter } from './point-writer.ts';
+import { isOfEarlierSeal, requireAuthentic } from './authentic.ts';
+import { PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 

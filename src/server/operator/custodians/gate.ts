@@ -1,4 +1,11 @@
-/** Enforces what follows from an operation's declaration: approval, and an entry in tenants' logs. See docs/internals/decisions/approvals.md. */
+/**
+ * Keeps one operator from acting alone on a server with custodians: docs/internals/decisions/approvals.md.
+ *
+ * `enforceApproval` wraps every operator operation. If the operation's declaration requires approval, the
+ * call must carry a request that a quorum has signed. The request must be unused, name this operation and
+ * input, and still describe what would happen. It is marked as used in the commit of the action, so it cannot
+ * be used twice. The wrapper also copies the call's event to the logs of the tenants that it affects.
+ */
 
 import { hash, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';

@@ -1,78 +1,38 @@
 /**
- * Every call takes the same steps, regardless of protocol: `#answer` authenticates it, and `#perform` lists the rest. A
- * request that fails before authentication gets no event of its own, so that it cannot be used to fill the disk.
+ * Runs every call through the same steps, whatever its protocol. If each operation did its own checks, one
+ * that forgot a step could run without permission, or leave no trace in the audit log.
+ *
+ * `#answer` authenticates a request. `#perform` then decodes, validates, resolves, authorises and runs it,
+ * and returns the result only once its event is durable. A request that fails authentication gets no event of
+ * its own, so that a client without credentials cannot fill the disk.
  */
 
 import { randomUUID } from 'node:crypto';
-import type { Caller, Target } from '../../../base/aws/call.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceError } from '../../../base/errors.ts';
-import type { Region } from '../../../base/ids.ts';
-import type { Log } from '../../../base/log.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
-import type { Client } from '../../../base/net/trusted-proxies.ts';
 import { EventLoopBatch } from '../../../base/scheduling/event-loop-batch.ts';
 import { asParty } from '../../../base/scheduling/party.ts';
 import { yieldIfBusy } from '../../../base/scheduling/time-slice.ts';
-import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import type { EncodedEvent } from '../audit/contract.ts';
 import type { Authenticated } from '../auth/authenticator.ts';
-import type { Authorizer } from '../auth/authorizer.ts';
 import { isConflict, retryConflicts } from '../database/conflict.ts';
-import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
 import { PipelineCall } from './call.ts';
 import { CallMemory } from './call-memory.ts';
 import { Counters } from './counters.ts';
 import { tooManyEvents, toServiceError } from './errors.ts';
 import { eventFacts } from './event-facts.ts';
-import { type Admission, type JournalBudget, partyOf } from './journal-budget.ts';
-import type { Ledger } from './ledger.ts';
+import { type Admission, partyOf } from './journal-budget.ts';
 import { atLimitOf } from './limits.ts';
+import type { CallObserver, InternalRequest, PipelineParts } from './pipeline-parts.ts';
 import type { Protocol, Reply } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
-import type { BoundOperation, Fields } from './services.ts';
+import type { Fields } from './services.ts';
 import { discard, ExternalSource, type Request, type Source } from './source.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
 
-export type { Request };
-
-export interface PipelineParts {
-  readonly rows: Rows;
-  readonly journal: Journal;
-  /** Without it, no call is throttled for the size of its events. */
-  readonly budget?: JournalBudget;
-  /** Without it, no change is refused for its size. */
-  readonly ledger?: Pick<Ledger, 'commit'>;
-  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly authorizer: Authorizer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly clientOf: (head: HttpHead) => Client;
-  /** On several nodes, every call first awaits this (database/catch-up.ts). */
-  readonly catchUp?: (() => Promise<void>) | undefined;
-  /** Rejects if the caller's account is suspended. */
-  readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
-  /** Holds back a successful response until what it depends on is backed up. If it rejects, the call fails. */
-  readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
-}
-
-/** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
-export interface InternalRequest {
-  readonly bound: BoundOperation;
-  readonly caller: Caller;
-  readonly region: Region;
-  /** As decoded: blobs are Uint8Array, timestamps milliseconds. */
-  readonly input: Fields;
-  /** These two are seen by the journal and by policies. They default to the name of the calling service. */
-  readonly sourceIp?: string;
-  readonly userAgent?: string;
-  /** Set it if the call only relays a client's request. By default, policies that require TLS allow the call. */
-  readonly tlsVersion?: string | undefined;
-  /** See `Call.chosenId`. */
-  readonly chosenId?: string;
-}
-
-/** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
-export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;
+export type { CallObserver, InternalRequest, PipelineParts, Request };
 
 /** The maximum number of changes that a party queues for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;

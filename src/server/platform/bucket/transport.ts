@@ -1,4 +1,11 @@
-/** Signed requests to a store that may fail, stall or lie. Every wait and every buffered reply is bounded. */
+/**
+ * Sends signed requests to another S3 store. That store may fail, stall or be hostile, and must not be able
+ * to block a call for ever or exhaust the server's memory.
+ *
+ * So an attempt fails if the store makes too little progress, and every buffered reply has a size limit.
+ * Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other refusal
+ * becomes a BucketError at once, with advice for the operator.
+ */
 import { createHash } from 'node:crypto';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';

@@ -1,7 +1,13 @@
 /**
- * Manages the domain state: loads it at startup, checks it against the journal, and reloads it into engines that lost
- * it. The slow engine proposes each change. It takes effect only after it is stored by compare-and-set, together with
- * its event (docs/internals/formats/domain-state.md).
+ * Manages the domain state: the keys that encrypt all tokens and authenticate rows and sessions. It is stored
+ * as one sealed row, which only engines can open (docs/internals/formats/domain-state.md).
+ *
+ * An engine that used a key before it was stored would create tokens that a crash makes unreadable. So the
+ * slow engine only proposes a new state. The front stores it by compare-and-set, together with its event, and
+ * only then loads it into the engine.
+ *
+ * An older state would bring back retired keys and revoked sessions. So each state has a higher epoch than
+ * the last, and the server refuses to start on a state that is older than the last one in the journal.
  */
 
 import { EarlierFormError } from '../../../base/earlier-form.ts';

@@ -1,6 +1,11 @@
 /**
- * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
- * after its export has ended.
+ * Makes the volume host agree with the rows about which volumes are attached.
+ *
+ * The database and the host cannot be changed in one transaction, and either can restart. A volume must never
+ * stay reachable after the API reports it as detached. So an attachment is committed before the host exports
+ * it, and leaves its row only after its export has ended. If a call is interrupted between the two steps,
+ * `settle` or `reconcile` completes it. The leader's `reconcile` exports what the host lacks, and ends the
+ * exports that have no row.
  */
 
 import { takeRandom } from '../../../base/crypto/random-pool.ts';

@@ -1,4 +1,12 @@
-/** Adapts the S3 operations to the request pipeline, and determines which permissions each request needs. */
+/**
+ * Adapts the S3 operations to the request pipeline, and determines which permissions each request needs.
+ * Doing that in one place keeps an operation from forgetting a bucket policy, or the source of a copy.
+ *
+ * `resolve` finds the bucket, and builds the targets to authorise from the operation's row in the table: its
+ * action, its condition keys and the bucket policy. A copy gets a second target for its source, and a batch
+ * is authorised object by object. `run` then calls the operation. If the key is missing, only a caller who
+ * may list the bucket gets NoSuchKey, so that errors do not reveal which keys exist.
+ */
 
 import type { Caller, Operation, Target } from '../../../base/aws/call.ts';
 import type { StructureShape } from '../../../base/aws/shape.ts';

@@ -88,7 +88,7 @@ const findingOn = ({ statement }: SignedFile): SignedFile => ({
   signatures: [],
 });
 
-test('a folder of --dev gets no custodians', async (t) => {
+test('custodians cannot be appointed in a folder created with --dev', async (t) => {
   t.mock.property(inForce, 'isDev', true);
   await assert.rejects(draftRules(true), /created with --dev/);
 });

@@ -1,4 +1,12 @@
-/** Connects node:http to the pipeline. It handles request ids, limits, timeouts, keep-alive and draining. */
+/**
+ * Accepts HTTP connections, and passes their requests to the pipeline. Any client can reach this code without
+ * credentials, so it limits connections, body sizes and waiting times. Otherwise one client could use up the
+ * server's sockets or memory.
+ *
+ * A connection normally starts on a fast path that parses simple requests without node:http. It moves to
+ * node:http at the first request that needs more, such as a streamed body. On both paths, the first protocol
+ * that recognises a request routes it, and the pipeline's reply is written back.
+ */
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import {

@@ -1,4 +1,12 @@
-/** Refuses a deciding row that is not in the state that the journal gives it: docs/internals/decisions/fresh-rows.md. */
+/**
+ * Refuses rows that were rolled back or removed in the database: docs/internals/decisions/fresh-rows.md.
+ *
+ * A MAC proves that the server once wrote a row, but not that the row is current. An attacker who can write
+ * to the database could put back a revoked access key, or delete a policy with a Deny. So each commit of a
+ * deciding row, one that affects a decision, also records the row's new state in the journal. This wrapper of
+ * the store compares every read of such rows with those states. A row that is old, missing or revived fails
+ * the read, and raises an alarm.
+ */
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
 import {

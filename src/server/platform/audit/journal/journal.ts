@@ -1,10 +1,12 @@
 /**
- * The journal: docs/internals/formats/journal-blocks.md. One protocol runs over either store, and a single server is a cluster
- * of one.
+ * The journal, which stores the events of the audit log: docs/internals/formats/journal-blocks.md. The same
+ * protocol runs over files and over PostgreSQL, and a single server is a cluster of one.
  *
- * An event is durable once its batch is, but has no index yet. Numbering takes the waiting batches, drops those that
- * are forged or repeated, and appends their events as compressed blocks. The leader does that every second, and any
- * node does when it needs to read the latest events.
+ * Every call waits for its event. If it also had to wait for the next index, all nodes would queue for one
+ * counter. So writing takes two steps. First, a node stores a batch of events, which are then durable but
+ * have no index. Later, numbering takes the waiting batches, drops those that are forged or repeated, and
+ * appends their events as compressed blocks. The leader does that every second, and any node does when it
+ * needs to read the latest events.
  */
 
 import { type Clock, DAY_MS } from '../../../../base/clock.ts';

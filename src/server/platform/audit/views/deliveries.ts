@@ -1,6 +1,11 @@
 /**
- * Derives deliveries from the journal: who was issued credentials, and who received plaintext. A delivery has the first
- * and the last time for one pair, so it outlives the journal's retention.
+ * Derives deliveries from the journal: who was issued credentials, and who received plaintext.
+ *
+ * Revoking a permission does not take back what was already read, so the custody report needs this history.
+ * But the journal is too long to search for each question, and its entries expire. So this reducer keeps one
+ * small record for each pair of a holder and what it received, with the first and the last time. Records are
+ * grouped by topic, such as the ARN of a key. If entries were lost before they were read, it records an
+ * unknown holder, so that the report does not conclude that nothing was delivered.
  */
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';

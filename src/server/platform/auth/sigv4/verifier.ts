@@ -1,6 +1,9 @@
 /**
- * Verifies AWS Signature Version 4 in request headers, or in the query if the service allows that. `authenticate` lists
- * the checks. Each fails with the same error code and message as on AWS.
+ * Verifies AWS Signature Version 4, which proves who sent a request and that it was not changed on the way.
+ *
+ * `authenticate` checks the scope, the time and the signed headers, then recomputes the signature and
+ * compares it. Each check fails with the same error as on AWS. An engine derives the signing key from the
+ * caller's secret, and the front caches only that key, so most requests need no call to the engine.
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
@@ -52,7 +55,7 @@ export interface SigV4Parts extends SignatureParts {
   readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */
   readonly hosts?: ReadonlySet<string>;
-  /** If present, a request with a session token must be signed with one of these, not with a session of STS. */
+  /** If present, a request with a session token must be signed with one of these, not an STS session. */
   readonly consoleSessions?: ConsoleSessions;
   /** Default: the access keys of IAM. */
   readonly credentials?: CredentialKind;
@@ -128,7 +131,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return sender;
   }
 
-  /** A form's signature may be up to seven days old. The caller must check the expiration in the signed policy. */
+  /** A form's signature may be seven days old. The caller must check the expiration in the signed policy. */
   async authenticateForm(_head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
     const now = this.#parts.clock.now();
     const { terms, signature, time } = parseSignedForm(form);
@@ -185,7 +188,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return verifySignature(signed, key, region);
   }
 
-  /** Authenticates temporary credentials. The key is derived from the claims, so a valid signature proves them too. */
+  /** Authenticates a session. The key is derived from the claims, so a valid signature proves them too. */
   async #authenticateSession(
     signed: SignedRequest,
     token: string,
@@ -245,7 +248,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return region;
   }
 
-  /** Refuses unsigned headers that change the meaning of a request, because an intermediary may have added them. */
+  /** Refuses unsigned headers that change a request's meaning, because a proxy may have added them. */
   #checkSignedHeaders(head: HttpHead, terms: SignatureTerms, type: Signature['type']): void {
     const signed = terms.signedHeaders;
     if (!signed.has('host')) throw notSigned("Host' or ':authority");
@@ -268,7 +271,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   }
 }
 
-/** Returns the credential's Region, or undefined if it is not served. Without `regions`, all Regions are served. */
+/** Returns the credential's Region, or undefined if it is not served. Without `regions`, all are served. */
 export function servedRegion(
   { region, regionText }: Credential,
   { regionNames }: SigV4Policy,
@@ -321,7 +324,7 @@ function textToSign(signed: SignedRequest, collapsed?: Collapsed): string {
 const invalidRegion = (regionText: string): string =>
   `Credential should be scoped to a valid region, not '${regionText}'.`;
 
-/** Thrown if only the scope's Region is wrong. S3 clients retry automatically if the response names the right one. */
+/** Thrown if only the scope's Region is wrong. S3 clients retry if the response names the right one. */
 export class UnservedRegion extends ServiceError {
   readonly requestedRegion: string;
   constructor(requestedRegion: string) {

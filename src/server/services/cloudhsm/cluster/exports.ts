@@ -1,6 +1,12 @@
 /**
- * Records which keys were exported from the HSMs of a cluster, from the receipts that they signed, and which keys
- * came from outside. `exportsOf` (server/services/kms/export-receipts.ts) then finds every export of a key material.
+ * Records which keys were exported from the HSMs of a cluster, from the receipts that they signed, and which
+ * keys came from outside. `exportsOf` (server/services/kms/export-receipts.ts) then finds every export of a
+ * key material.
+ *
+ * Without these records, the custody report could claim that a key exists only in HSMs although a copy has
+ * left them. The server reads the receipts page by page, verifies each signature, commits the page, and only
+ * then lets the HSM drop those receipts. A tenant's machine can invent receipts without end, so reading is
+ * limited. If receipts may have been lost, the cluster gets a permanent flag that says so.
  */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';

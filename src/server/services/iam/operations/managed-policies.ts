@@ -1,4 +1,10 @@
-/** IAM API reference: customer managed policies and their versions. AWS managed policies are read-only. */
+/**
+ * The IAM operations on managed policies and their versions (IAM API reference).
+ *
+ * A customer managed policy is one row, with all its versions and with counts of the entities that use it.
+ * Deleting a policy that is in use would silently drop its Deny statements, so DeletePolicy refuses until
+ * those counts are zero. AWS managed policies are built in: they have no row, and are read-only.
+ */
 
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../../../base/errors.ts';

@@ -1,4 +1,11 @@
-/** Looks up stored objects, and opens their heads, keys and content. */
+/**
+ * Looks up stored objects, and opens their heads, keys and content. The head has an object's metadata, and is
+ * encrypted with the bucket key. The content is encrypted with a key of its own, which is wrapped in the row.
+ *
+ * Readers take no lock, so an object can be overwritten, and its file removed, after its row was read. That
+ * must not be reported as lost data. If the content is missing, `useObject` therefore reads the row again: it
+ * retries if the object has changed, and reports the loss only if the row still names that content.
+ */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { isMissingFile } from '../../../../base/files/missing-files.ts';

@@ -1,6 +1,11 @@
 /**
- * S3's REST-XML protocol. Method, path, query and, for virtual-hosted buckets, the host name select the operation (S3
- * API reference).
+ * S3's REST-XML protocol. Method, path, query and, for virtual-hosted buckets, the host name select the
+ * operation (S3 API reference).
+ *
+ * S3 differs from the other services in two ways. A body can be 5 GiB, far too much to buffer, so the content
+ * of an object is streamed and checked while it is read. And a request can be signed in a header, a URL or a
+ * form, or not at all. So `route` chooses for each request both how its body is read and how it is
+ * authenticated. The pipeline then treats it like any other call.
  */
 import { hash } from 'node:crypto';
 import type { Service, Signature } from '../../../../base/aws/call.ts';

@@ -1,6 +1,11 @@
 /**
- * Applies lifecycle rules to objects, older versions, delete markers and uploads. Each bucket is processed once a day,
- * as on S3, and soon after its rules change.
+ * Applies lifecycle rules to objects, older versions, delete markers and uploads. Each bucket is processed
+ * once a day, as on S3, and soon after its rules change.
+ *
+ * These deletions cannot be undone, and clients keep writing during a run. So a run first scans for what is
+ * due, and then expires it in batches. Each batch rereads the bucket and its objects: an object that was
+ * overwritten is skipped, and if the rules have changed, so is the whole batch. No run starts while the clock
+ * may be wrong.
  */
 
 import { type Clock, DAY_MS } from '../../../../../base/clock.ts';

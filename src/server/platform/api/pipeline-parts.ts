@@ -1,0 +1,54 @@
+/** The types through which the rest of the server configures, calls and observes the pipeline. */
+import type { Caller } from '../../../base/aws/call.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { ServiceError } from '../../../base/errors.ts';
+import type { Region } from '../../../base/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import type { HttpHead } from '../../../base/net/http-head.ts';
+import type { Client } from '../../../base/net/trusted-proxies.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { Rows } from '../database/rows-contract.ts';
+import type { PipelineCall } from './call.ts';
+import type { JournalBudget } from './journal-budget.ts';
+import type { Ledger } from './ledger.ts';
+import type { BoundOperation, Fields } from './services.ts';
+
+export interface PipelineParts {
+  readonly rows: Rows;
+  readonly journal: Journal;
+  /** Without it, no call is throttled for the size of its events. */
+  readonly budget?: JournalBudget;
+  /** Without it, no change is refused for its size. */
+  readonly ledger?: Pick<Ledger, 'commit'>;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly authorizer: Authorizer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly clientOf: (head: HttpHead) => Client;
+  /** On several nodes, every call first awaits this (database/catch-up.ts). */
+  readonly catchUp?: (() => Promise<void>) | undefined;
+  /** Rejects if the caller's account is suspended. */
+  readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
+  /** Holds back a successful response until what it depends on is backed up. If it rejects, the call fails. */
+  readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
+}
+
+/** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
+export interface InternalRequest {
+  readonly bound: BoundOperation;
+  readonly caller: Caller;
+  readonly region: Region;
+  /** As decoded: blobs are Uint8Array, timestamps milliseconds. */
+  readonly input: Fields;
+  /** These two are seen by the journal and by policies. They default to the name of the calling service. */
+  readonly sourceIp?: string;
+  readonly userAgent?: string;
+  /** Set it if the call only relays a client's request. By default, policies that require TLS allow the call. */
+  readonly tlsVersion?: string | undefined;
+  /** See `Call.chosenId`. */
+  readonly chosenId?: string;
+}
+
+/** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
+export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;
