@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
 import { folderRepository } from '../../server/backup/repository/folder.ts';
-import type { Verified } from '../../server/backup/verify.ts';
+import type { VerifyResult } from '../../server/backup/verify.ts';
 import { verifyRepository, withProgress } from '../../server/backup/verify.ts';
 import { verifyBucket, verifyCiphertext } from '../../server/backup/verify-bucket.ts';
 import { refuseEarlierBackup } from '../../server/convert/earlier-folder.ts';
@@ -79,7 +79,7 @@ function refuseDamage(backup: string, damage: readonly string[]): void {
 
 function showCiphertext(
   url: string,
-  { points, damage }: Pick<Verified, 'points' | 'damage'>,
+  { points, damage }: Pick<VerifyResult, 'points' | 'damage'>,
   json = false,
 ): void {
   const limit = 'Add --seal to find forged objects, and missing ones other than points.';
@@ -92,7 +92,7 @@ function showCiphertext(
     ]);
 }
 
-async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<Verified> {
+async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
   refuseEarlierBackup(folder);
   return verifyRepository(withProgress(folderRepository(folder), progress));
 }

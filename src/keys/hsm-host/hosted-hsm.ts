@@ -1,5 +1,5 @@
 /**
- * Supervises one HSM process. Its sandbox lets an HSM open neither files nor ports, so the host does both.
+ * Supervises one HSM process. An HSM runs in a sandbox, so the host opens its files and its port for it.
  *
  * The host passes the open files and the host secret to a new process, and then each client's socket. It
  * checks the HSM's health every ten seconds, kills it if it hangs, and restarts it when it exits. Between

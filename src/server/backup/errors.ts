@@ -44,8 +44,10 @@ export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its points');
 
 /**
- * The repository has a point that this server lacks, so it may lack revocations. `isProven` is false if a wrong `--backup`
- * or a forged point would look the same. A single server then stores a hold only if it has custodians.
+ * The repository has a point that this server lacks, so the server may be missing revocations.
+ *
+ * `isProven` is false if a wrong `--backup` or a forged point would cause the same error. In that case, a
+ * single server stores a hold only if it has custodians.
  */
 export class OutdatedError extends BackupError {
   readonly isProven: boolean;
@@ -62,7 +64,7 @@ export class ReplacedError extends OutdatedError {
   }
 }
 
-/** The repository has later points of this very server, so its data was put back, or is a copy. */
+/** This server wrote later points than it now has. So its data was rolled back, or it is a copy. */
 export class RolledBackError extends OutdatedError {
   readonly newestPoint: Readonly<{ hash: string; number: number }>;
   constructor(message: string, newestPoint: RolledBackError['newestPoint'], isProven: boolean) {
@@ -71,6 +73,6 @@ export class RolledBackError extends OutdatedError {
   }
 }
 
-/** Whether the error is about a point that may be that of a successor, but also that of a drill or a forger. */
+/** Whether the point may come from a successor, but could equally come from a drill or be forged. */
 export const isUnprovenSuccessor = (error: unknown): error is OutdatedError =>
   error instanceof OutdatedError && !error.isProven && !(error instanceof RolledBackError);

@@ -18,7 +18,7 @@ export function imageRepository(
   isOnDataDisk: () => boolean,
   refusesInOutage: () => boolean,
 ): ImageRepository {
-  // Tenants cause these reads, so only one at a time competes with the writer.
+  // Tenants can trigger these reads. Run one at a time, so that they cannot slow down the backup.
   const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
   return {
     get images() {

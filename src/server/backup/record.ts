@@ -10,17 +10,24 @@ import type { ClusterImage } from '../services/cloudhsm/index.ts';
 import type { Point } from './repository/point.ts';
 
 /**
- * A backup may hold any row and any content that the server had from `created` to `completed`, and nothing else. The
- * record grows before the backup does, and shrinks after it. Times are milliseconds since the epoch.
+ * A backup may contain any row and any content that the server had from `created` to `completed`, and nothing
+ * else. The record must never understate that. So it is updated before data is added to the backup, and after
+ * data is removed. Times are milliseconds since the epoch.
  */
 export interface BackupRecord {
   readonly id: string;
-  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  /**
+   * Absent for a lone snapshot. `unknown` is a placeholder for backups whose records a rollback may have
+   * lost.
+   */
   readonly kind?: 'repository' | 'unknown';
-  /** Absolute, on the server, or a bucket's URL. Empty if it is not known. */
+  /** An absolute path on the server, or a bucket's URL. Empty if it is not known. */
   readonly path: string;
   readonly status: 'Running' | 'Complete' | 'Failed' | 'Deleted';
-  /** In a repository, the time of the oldest point that has not been pruned; with a provider, of the first. */
+  /**
+   * For a repository, the time of its oldest point. If it has a `provider`, this stays the time of its first
+   * point, because the provider may keep what was pruned.
+   */
   readonly created: number;
   /** Absent while later states may still be added. */
   readonly completed?: number;
@@ -29,9 +36,12 @@ export interface BackupRecord {
   /** A repository's retention in days, and the number of its oldest point. */
   readonly days?: number;
   readonly firstPoint?: number;
-  /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
+  /** The latest generation of the seal that has written a point. It is absent before the first rotation. */
   readonly seal?: number;
-  /** The last timeline that has written to the repository, and its first point. It is absent until a restored server writes. */
+  /**
+   * The timeline that wrote to the repository last, and the number of its first point. It is absent until a
+   * restored server writes.
+   */
   readonly timeline?: Readonly<{ id: string; from: number }>;
   /** Set if the server has written to another repository since. */
   readonly isLeft?: true;
@@ -39,7 +49,7 @@ export interface BackupRecord {
   readonly provider?: string;
   readonly deleted?: Deletion;
   readonly failure?: string;
-  /** The node of several that writes a lone snapshot, and its host. */
+  /** On several nodes, the node that writes a lone snapshot, and its host. */
   readonly writer?: Readonly<Record<'node' | 'host', string>>;
   /** What a complete lone snapshot lacks. */
   readonly losses?: readonly string[];
@@ -47,7 +57,7 @@ export interface BackupRecord {
 
 export interface BackupFacts {
   readonly domainKeys: readonly number[];
-  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  /** For each HSM cluster with images in the backup, whether the seal opens any of those images. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /** The same for clusters on other machines, by `<cluster id> <machine id> <target>`. */
   readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
@@ -56,7 +66,7 @@ export interface BackupFacts {
 /** The images that one machine has made of a cluster for one target. */
 export interface RemoteImages extends Omit<NonNullable<ClusterImage['remote']>, 'recipient'> {
   readonly clusterId: string;
-  /** When the oldest that is left was made, in milliseconds since the epoch. */
+  /** When the oldest remaining image was made, in milliseconds since the epoch. */
   readonly since: number;
   /** Whether the seal of that machine opens any of them. */
   readonly hostOpens: boolean;
@@ -114,12 +124,14 @@ export function withPoint(
 export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRecord {
   if (record.provider !== undefined) return { ...record, firstPoint: kept.number };
   const domainKeys = (record.holds?.domainKeys ?? []).filter((id) => id >= Math.min(...kept.domainKeys));
-  // The image of a cluster that could not be backed up is older than the snapshot, and may have erased keys.
+  // If a cluster could not be backed up, its image is older than the snapshot. It may still contain keys that
+  // were erased since.
   const stale = kept.clusters.filter((image) =>
     kept.staleClusters.some(({ clusterId }) => clusterId === image.clusterId),
   );
   const created = Math.min(kept.time, ...stale.map((image) => image.created));
-  // The image of a machine that does not answer is old too, which must not count against the keys of other clusters.
+  // The image of an unreachable machine is old too. Record its age separately, so that it does not affect the
+  // report on other clusters.
   const remote = Object.entries(record.holds?.remoteImages ?? {}).map(([name, images]) => {
     const since = kept.clusters.find(({ clusterId }) => clusterId === images.clusterId)?.created ?? kept.time;
     return [name, { ...images, since: Math.max(images.since, since) }] as const;
@@ -146,7 +158,7 @@ export const updateBackup = (
       await rows.commit(backupTable.upsert(id, stored, value));
   });
 
-/** Records that the server writes to no repository but the one with the id `current`. */
+/** Marks every repository except `current` as one that the server no longer writes to. */
 export async function leaveOtherRepositories(rows: Rows, current: string): Promise<void> {
   for (const { id, value } of await listBackups(rows))
     if (value.kind === 'repository' && id !== current)

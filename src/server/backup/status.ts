@@ -20,7 +20,7 @@ export interface BackupParts {
   readonly handOver: HandOver;
   readonly loneBounds: () => TargetBounds;
   readonly suspension: Suspension;
-  /** Starts what a drill must not do. */
+  /** Starts the work that a drill must not do (restore/activation.ts). */
   readonly goLive: () => Promise<void>;
 }
 
@@ -54,7 +54,7 @@ export async function backupStatus({
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
   const { newest: point, problem, incomplete = 0, volumes } = continuous?.state ?? {};
   const ids = new Set(disks.map(({ id }) => id));
-  // Only the writer knows that a volume has not changed since its capture.
+  // Prefer the writer's times. The rows cannot show that a volume is unchanged since its capture.
   const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
   const since = point === undefined ? 'everything' : `changes since ${isoTime(point.time)}`;
   return {

@@ -1,4 +1,4 @@
-/** Checks a repository in a bucket: the hashes of its ciphertext without the seal, and everything with it. */
+/** Checks a repository in a bucket. Without the seal, only the hashes of its ciphertext can be checked. */
 
 import { printable } from '../../base/text/printable.ts';
 import type { BucketClient } from '../platform/bucket/client.ts';
@@ -15,14 +15,17 @@ import {
   pointName,
   pointNumberOf,
 } from './repository/repository.ts';
-import { type Verified, verifyRepository, withProgress } from './verify.ts';
+import { type VerifyResult, verifyRepository, withProgress } from './verify.ts';
 
 type Progress = (bytes: number) => void;
 
 const NUMBERED = /^(?:points|snapshots|content|ranges|clusters|start|end)\/\d{12}/;
 const MAX_NAMED = 1000;
 
-/** Without the seal, the times are unknown, and so is which objects a point needs. */
+/**
+ * Checks the hashes, and that no point is missing. Without the seal, it cannot read the times of points, or
+ * which objects they need.
+ */
 export async function verifyCiphertext(client: BucketClient, progress?: Progress) {
   if ((await client.get(IDENTITY_FILE, 1024)) === undefined)
     throw new BackupError(
@@ -35,7 +38,8 @@ export async function verifyCiphertext(client: BucketClient, progress?: Progress
     (key) => NUMBERED.test(key) || generationOfCopy(key) > 0,
     progress,
   );
-  // The points are listed before the start, which a server that prunes meanwhile writes first.
+  // List the points before reading the start marker. A server that is pruning writes the marker first, so the
+  // points that it removes do not look like gaps.
   const listed = (await listPoints(keys, 1)).map(pointNumberOf);
   const first = await firstRetained(keys);
   const numbers = listed.filter((number) => number >= first);
@@ -48,12 +52,14 @@ export async function verifyCiphertext(client: BucketClient, progress?: Progress
   return { points: numbers.length, damage: [...damage, ...gaps.map((name) => missingFile(name).message)] };
 }
 
-/** The points of an earlier seal cannot be opened, so only their ciphertext is checked. */
+/**
+ * Checks everything that the seal opens. For the points of an earlier seal, it checks only the ciphertext.
+ */
 export async function verifyBucket(
   client: BucketClient,
   cipher: RepositoryCipher,
   progress?: Progress,
-): Promise<Verified> {
+): Promise<VerifyResult> {
   const repository = withProgress(bucketRepository(client, cipher), progress);
   const names = await listPoints(repository, await firstRetained(repository));
   const outlineOf = (name: string) => openOutline(repository, name).catch(ignoreDamage);
@@ -83,7 +89,7 @@ async function checkHashes(client: BucketClient, isChosen: (key: string) => bool
     if (!isChosen(key)) continue;
     const isWhole = await matchesHash(key, client.read(key, { end: size })).catch((error: unknown) => {
       if (!(error instanceof BucketError) || !['missing', 'damaged'].includes(error.code)) throw error;
-      // A running server removes objects.
+      // A missing object is not damage, because a running server may just have pruned it.
       return error.code === 'missing';
     });
     if (!isWhole && damage.push(`${printable(key)} is damaged`) === MAX_NAMED) break;

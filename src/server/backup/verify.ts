@@ -22,16 +22,16 @@ import {
 } from './repository/repository.ts';
 import { verifyChanges } from './volumes/verify.ts';
 
-export interface Verified {
+export interface VerifyResult {
   readonly points: number;
   /** The times of the oldest and the newest point, in milliseconds since the epoch. */
   readonly from: number;
   readonly to: number;
-  /** Each names a file. */
+  /** One message for each damaged or missing file. */
   readonly damage: readonly string[];
   /** What the server could not copy. */
   readonly losses: readonly string[];
-  /** What it has not copied yet. */
+  /** What the server has not copied yet. */
   readonly notices: readonly string[];
 }
 
@@ -48,8 +48,11 @@ export function withProgress(repository: Repository, progress?: (bytes: number) 
   };
 }
 
-/** A server may write meanwhile. If it prunes, the check starts again. Points before `from` are left out. */
-export async function verifyRepository(repository: Repository, from = 1): Promise<Verified> {
+/**
+ * Checks the points from number `from` on. A server may write meanwhile. If it prunes, the check starts
+ * again.
+ */
+export async function verifyRepository(repository: Repository, from = 1): Promise<VerifyResult> {
   for (;;) {
     const first = await firstRetained(repository);
     const checking = new Verification(repository).run(Math.max(first, from));
@@ -64,7 +67,7 @@ class Verification {
   readonly #notices: string[] = [];
   readonly #collect = collectDamage(this.#damage);
   readonly #checked = new Set<string>();
-  /** What the server had lost, by the points since the last snapshot. */
+  /** The content that the last snapshot and the points after it report as lost. */
   #lost: string[] = [];
   #hasCaptures = false;
 
@@ -72,7 +75,7 @@ class Verification {
     this.#repository = repository;
   }
 
-  async run(first: number): Promise<Verified> {
+  async run(first: number): Promise<VerifyResult> {
     const repository = this.#repository;
     const { id } = await readIdentity(repository);
     const names = await listPoints(repository, first);
@@ -110,7 +113,8 @@ class Verification {
     for (const { copy } of summary.clusters) await this.#checkCopy(copy);
     await this.#checkContent(point, pending);
     const name = snapshotName(summary);
-    // A crash can interrupt a snapshot that no point depends on. Its content index exists only if it was written.
+    // Skip a snapshot that was never written, unless a point depends on it. If its content index exists, the
+    // snapshot was written, and so must exist too.
     const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
     const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
     if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;

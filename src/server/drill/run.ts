@@ -12,7 +12,7 @@ import { type DrillCounts, recordDrill } from '../backup/drill-record.ts';
 import { captureGraceMs } from '../backup/problems.ts';
 import { bucketRepository } from '../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../backup/repository/cipher.ts';
-import { type Restored, restoreBackup } from '../backup/restore/restore.ts';
+import { type RestoreResult, restoreBackup } from '../backup/restore/restore.ts';
 import { allTables } from '../operator/subsystems.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import { backupBucket } from '../settings/backup.ts';
@@ -77,7 +77,7 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
  * is neither: a busy server always has one. The restored server counts it as unproved.
  */
 function classifyLosses(
-  { pendingRestore, losses, unsaved: { clusters, disks } = { clusters: 0, disks: [] } }: Restored,
+  { pendingRestore, losses, unsaved: { clusters, disks } = { clusters: 0, disks: [] } }: RestoreResult,
   { backupVolumeInterval }: Settings,
 ): Pick<DrillResult, 'losses' | 'notBackedUp'> {
   const dueIfBefore = pendingRestore.time - captureGraceMs(backupVolumeInterval);

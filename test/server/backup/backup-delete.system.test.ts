@@ -67,7 +67,7 @@ test('a symbolic link to a moved backup is not mistaken for the backup', async (
   assert.equal(listed.Status, 'Complete');
 });
 
-test('of concurrent requests for a backup one runs, and the others leave no record', async () => {
+test('only one of several concurrent requests for a backup runs, and the others leave no record', async () => {
   const count = async () => (await callOperator(server.data, 'ListBackups', {})).Backups.length;
   const create = (name: string) =>
     callOperator(server.data, 'CreateBackup', { Path: join(folder.path, name) });

@@ -165,7 +165,7 @@ test('a new unlock code triggers a backup that opens with that code', async () =
   user.unlockCode = data['unlock-code'] ?? '';
 });
 
-test('a cluster with locked HSMs shows in the status and in errors, and is no problem of the operator', async () => {
+test('a cluster with locked HSMs appears in the status and in errors, but raises no alert for the operator', async () => {
   keys.push(await makeKey());
   const missing = new RegExp(`KMS keys whose material is in no backup .*${keys[1]?.KeyId}`);
   await server.kill();

@@ -105,7 +105,7 @@ test('a small file is read with one request, and a missing one has no size', asy
   assert.deepEqual([String(await open().read(POINT, 3, 99)), mock.callCount()], ['tent', 1]);
 });
 
-test('only an undamaged point of another seal is known by its outline', async () => {
+test('an outline is returned only for an undamaged point of another seal', async () => {
   const { open, flipBit } = setUp();
   await putFile(open(), POINT, 'content');
   assert.equal(await open().outline(POINT), undefined);
@@ -117,7 +117,7 @@ test('only an undamaged point of another seal is known by its outline', async ()
 test('an outline that does not fit is refused', () =>
   assert.rejects(buffer(cipherOf(1).encrypt(POINT, [], () => 'x'.repeat(2049))), /outline is too long/));
 
-test('points, copies and uploads are listed by their names, without the objects of strangers', async () => {
+test('points, copies and uploads are listed by name, and unrelated objects are ignored', async () => {
   const { objects, open } = setUp();
   const [repository, upload] = [open(), newUpload('points/2')];
   for (const name of [POINT, COPY]) await putFile(repository, name, 'content');

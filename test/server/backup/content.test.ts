@@ -40,7 +40,7 @@ function setUp(read: () => Promise<Buffer> = async () => BYTES) {
 for (const [size, ref] of Object.entries({ small, large })) {
   const row = rowOf('note', ref);
 
-  test(`a ${size} object is lost if its bucket lacks or changes it, but not in an outage`, async () => {
+  test(`a ${size} object counts as lost if it is missing or altered in its bucket, but not during an outage`, async () => {
     assert.equal(await setUp().write([rowOf('key', {}), row]), 'complete');
     assert.deepEqual(await setUp(failWith(new MissingObject())).write([row]), lost);
     assert.deepEqual(await setUp(async () => Buffer.from('forged')).write([row]), lost);
@@ -54,14 +54,14 @@ for (const [size, ref] of Object.entries({ small, large })) {
   });
 }
 
-test('an object that the repository has does not need the bucket', async () => {
+test('an object that is already in the repository is not read from the bucket', async () => {
   const { source, repository, write } = setUp();
   await repository.copy(copyName(large.path), BYTES);
   source.bucket = { locate: () => assert.fail('the bucket is asked') };
   assert.equal(await write([rowOf('note', large)]), 'complete');
 });
 
-test('the parts of an object are copied, and its list is lost only if it is unreadable for good', async () => {
+test('the parts of an object are copied, and only a permanent error makes its part list count as lost', async () => {
   const rows = [rowOf('note', { ...small, isList: true })];
   const [whole, broken] = [setUp(), setUp()];
   whole.source.listedFiles = async () => [{ ...large, range: 'whole', isList: false }];
@@ -106,7 +106,7 @@ test('a point has the entries since the last one, in one range for each file', a
   assert.deepEqual(await Array.fromAsync(ranges(extent)), []);
 });
 
-test('later entries do not take the place of one that expires after the cut', async (t) => {
+test('an entry that expires after the cut is not silently replaced by later ones', async (t) => {
   const { journal, parts } = await setUpJournal(t);
   const expired = withFaults(journal, { read: () => journal.read(1) });
   const { ranges } = await new JournalSegments({ ...parts, journal: expired }).cut();

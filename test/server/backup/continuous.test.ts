@@ -83,7 +83,7 @@ test('until the repository has been compared, only local files may be removed', 
   assert.equal(await backup.mayRemove(), false);
 });
 
-test('a replaced server is told once, however many calls notice it', async (t) => {
+test('the replacement of a server is reported once, however many calls detect it', async (t) => {
   const { backup, unguarded, parts } = setUp(t);
   await backup.start();
   unguarded.probe = failWith(new ReplacedError('replaced'));

@@ -51,7 +51,7 @@ test('a kill at any step of pruning leaves the retained points restorable', asyn
   assert.equal((await folder.list('points')).length, 2);
 });
 
-test('a change that has left the feed is still backed up', async (t) => {
+test('a change that was pruned from the change feed is still backed up', async (t) => {
   const { change, open, check, store } = await setUp(t);
   await change();
   await (await open()).save(false);
@@ -96,7 +96,7 @@ test('if an HSM or its host dies just after a key was created, the old image doe
   }
 });
 
-test('retention prunes whole days by trusted time, and the record follows', async (t) => {
+test('retention prunes whole days, only while the clock is trusted, and updates the backup record', async (t) => {
   const { change, open, check, store, source, folder } = await setUp(t);
   const rows = await openRows(store, source.authenticator);
   let day = 0;

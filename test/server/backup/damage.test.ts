@@ -76,14 +76,14 @@ test('going back to the time of a missing point reports it', async (t) => {
   assert.match((await restore(3)).losses.join(), /03 is missing/);
 });
 
-test('a running server bridges a missing point with a snapshot', async (t) => {
+test('a running server takes a snapshot if a point is missing', async (t) => {
   const { folder, restore, maintain } = await withPoints(t, 3);
   await folder.remove(pointName(2));
   await maintain();
   assert.deepEqual((await restore()).losses, []);
 });
 
-test('an unreadable copy costs only its content, and the last complete point is named', async (t) => {
+test('a restore loses only the content of an unreadable copy, and names the last complete point', async (t) => {
   const { file, restore } = await withPoints(t, 4);
   for (const path of ['notes/3', 'notes/4']) await rm(file(copyName(path)));
   await mkdir(file(copyName('notes/4')));
@@ -106,7 +106,7 @@ test('an I/O error stops a restore and a check, and is not damage', async (t) =>
   assert.deepEqual((await restore()).losses, []);
 });
 
-test('pending content is a loss once its server has stopped writing', async (t) => {
+test('pending content is reported as lost once its server has stopped writing', async (t) => {
   const { folder, forgeArchive } = await withPoints(t, 2);
   await folder.remove((await folder.list('content')).at(-1) ?? '');
   for (const [time, losses] of [
@@ -118,7 +118,7 @@ test('pending content is a loss once its server has stopped writing', async (t) 
   }
 });
 
-test('nothing is pruned for a snapshot that has lost a file or has a damaged journal', async (t) => {
+test('nothing is pruned if the snapshot to keep has lost a file or has a damaged journal', async (t) => {
   const { closeSegment, save, open, file, folder, source } = await withPoints(t, 1);
   await closeSegment();
   await save(true);
@@ -134,7 +134,7 @@ test('nothing is pruned for a snapshot that has lost a file or has a damaged jou
   await prune();
 });
 
-test('a snapshot from a clock that was behind does not end the retention of earlier ones', async (t) => {
+test('a snapshot that was taken while the clock was behind does not cause earlier ones to be pruned', async (t) => {
   const { change, clock, maintain, folder } = await withPoints(t, 0);
   await change();
   for (const day of [100, 1, 101]) {
@@ -208,7 +208,7 @@ test('a range of the wrong size counts as missing', async (t) => {
   assert.equal((await restore()).losses.length, 1);
 });
 
-test('the backup of an HSM cannot be exchanged, as for one from before a user was deleted', async (t) => {
+test('the backup of an HSM cannot be swapped for another, such as an older one with a deleted user', async (t) => {
   const { change, save, folder, forgeCopy, restore, source } = await withPoints(t, 0);
   const content = { sha256: hash('sha256', 'notes/1', 'hex') };
   const image = { clusterId: 'cluster-a', backupId: 'backup-a', content } as never;
@@ -236,7 +236,7 @@ test('the undone calls include one whose event had no index yet', async (t) => {
   assert.equal(await undone(2), '');
 });
 
-test('a time before the first point is refused with the earliest one that works', async (t) => {
+test('a time before the first point is refused, and the error names the earliest possible time', async (t) => {
   const { restore } = await withPoints(t, 2);
   await assert.rejects(restore(0), /begins at 1970-01-01T00:00:00.001Z/);
 });

@@ -87,7 +87,7 @@ for (const signal of ['SIGINT', 'SIGKILL'] as const)
     assert.deepEqual(await readLastDrill(data), before);
   });
 
-test('a running drill keeps its copy, and a start removes the one that a power cut has left', async () => {
+test('a start removes the copy of a drill that a power cut ended, but not that of a running drill', async () => {
   let folder: string;
   {
     await using closing = new AsyncDisposableStack();

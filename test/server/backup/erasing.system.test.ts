@@ -34,7 +34,7 @@ test('content that is deleted right after a cut is still copied', async () => {
   assert.deepEqual((await verifyRepository(folderRepository(path('repo')))).losses, []);
 });
 
-test('expired material stays until pruning, as the report says; seal, import keys and plaintext never arrive', async () => {
+test('the repository keeps expired material until pruning, as reported, and never gets the seal, import keys or plaintext', async () => {
   await using _ = site.churn();
   const held = async () => [...(await filesIn(path('repo'))).values()].join();
   const report = async () => (await site.operator<{ Report: string }>('ReportCustody')).Report;

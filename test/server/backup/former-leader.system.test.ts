@@ -60,7 +60,7 @@ async function freezeAtPublishing(
   return { leader: await open(Infinity, false, { publish }), frozen };
 }
 
-test('whichever removal is delayed, the points of the successor are complete', async (t) => {
+test('the points of a new leader stay complete, whichever removal of the former leader is delayed', async (t) => {
   const delayed = new Set<string>();
   for (let count = 0; ; count++) {
     const { freezeAt, bringBack, open, folder, check } = await withHistory(t);
@@ -76,7 +76,7 @@ test('whichever removal is delayed, the points of the successor are complete', a
   assert.ok(delayed.has(SEGMENT) && delayed.has(copyName(RETURNING)));
 });
 
-test('two leaders in a row freeze at the same copy, and a third prunes', async (t) => {
+test('a third leader can prune after two in a row have frozen while removing the same copy', async (t) => {
   const { freezeAt, bringBack, open, folder, check, store, saveAndPrune } = await withHistory(t);
   const isReturning = (name: string) => name.startsWith(copyName(RETURNING));
   const first = (await freezeAt(isReturning)) ?? assert.fail();
@@ -104,7 +104,7 @@ test('a removal that has failed may still take effect, so its own writer avoids 
   await check();
 });
 
-test('a point that appears after its segments were removed as stale gets them again', async (t) => {
+test('segments that were removed as stale are copied again if a late point needs them', async (t) => {
   const { change, open, folder, source, check } = await setUp(t);
   while (source.journal.lastSegment === 0) await change();
   const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'points/');
@@ -119,7 +119,7 @@ test('a point that appears after its segments were removed as stale gets them ag
   await check();
 });
 
-test('a snapshot that appears after the successor has given it up gets its content', async (t) => {
+test('a new leader copies the content of a snapshot that the former leader publishes late', async (t) => {
   const { change, open, folder, source, store, check } = await setUp(t);
   await (await open()).save(true);
   await change();
@@ -155,7 +155,7 @@ for (const isLostAtFirst of [false, true])
     assert.deepEqual([damage, losses.length], [[], isLostAtFirst ? 1 : 0]);
   });
 
-test('a list that sorts before an alias causes no further copy, and pruning erases the alias', async (t) => {
+test('a new retired list does not cause a second alias, and pruning removes the existing one', async (t) => {
   const { freezeAt, bringBack, open, folder, source, store, check, saveAndPrune } = await withHistory(t);
   const copies = async () =>
     (await Array.fromAsync(listCopies(folder))).filter((name) => name.startsWith(copyName(RETURNING)));

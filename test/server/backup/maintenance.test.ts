@@ -9,7 +9,7 @@ import { until } from './site.ts';
 
 const ignore = () => undefined;
 
-test('maintenance that took the start of an outage for damage is repeated when the outage ends', async (t) => {
+test('maintenance that mistook an outage for damage is repeated when the outage ends', async (t) => {
   const { source, rows, file } = await setUp(t);
   let now = performance.now();
   t.mock.method(performance, 'now', () => now);

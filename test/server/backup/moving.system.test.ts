@@ -154,7 +154,7 @@ test('without its repository, a hand-over fails and the server serves again, and
   }
 });
 
-test('a hand-over names what it cannot save, and after it is cancelled no copy of its last point is promoted', async () => {
+test('a hand-over reports what it cannot save, and once it is cancelled, a restore of its last point cannot be promoted', async () => {
   const { SnapshotId } = await site.ebs.json('StartSnapshot', { VolumeSize: 1 });
   const { code, stderr } = await handOver();
   assert.equal(code, 3, stderr);

@@ -141,7 +141,7 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   assert.deepEqual((await logOf(b)).slice(0, log.length), log);
 });
 
-test('in an outage every node refuses new key material, and none uses a rotation', async () => {
+test('in an outage every node refuses new key material, and none uses material from a rotation', async () => {
   const [leader, other] = byRole();
   const KeyId = (await kms(other).createKey({})).KeyMetadata?.KeyId;
   const materialOn = async (node: TestServer) =>
@@ -173,7 +173,7 @@ test('a node that does not lead prunes, and writes a lone snapshot', async () =>
   assert.deepEqual((await verifyRepository(folderRepository(path('lone')))).damage, []);
 });
 
-test('a frozen leader and a killed one lose nothing, and a restore leads back to SQLite', async (t) => {
+test('nothing is lost if the leader freezes or is killed, and the backup can be restored into SQLite', async (t) => {
   let isRunning = true;
   t.after(() => {
     isRunning = false;

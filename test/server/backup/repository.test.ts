@@ -83,7 +83,7 @@ test('a record of more than 64 MiB is neither written nor collected in memory', 
   assert.ok(read.mock.calls.every(({ arguments: [, at] }) => at !== COPY_CHUNK));
 });
 
-test('records share their writes, and can span chunks', async (t) => {
+test('records are written in batches, and can span chunks', async (t) => {
   const { repository } = memoryRepository();
   const append = t.mock.method(repository, 'append');
   const sizes = [1, 2, COPY_CHUNK, 3];
@@ -118,7 +118,7 @@ test('a missing, a damaged and a newer repository are told apart', async () => {
   await assert.rejects(readIdentity(repository), { code: 'unavailable' });
 });
 
-test('a copy needs its source only once, and a passing failure of the source is no loss', async () => {
+test('an existing copy does not need its source, and a temporary failure of the source is not a loss', async () => {
   const { repository } = memoryRepository();
   assert.equal(await repository.copy(COPY, null), false);
   assert.equal(await repository.copy(COPY, checked(ignore, { sha256: '' })), false);
@@ -135,7 +135,7 @@ test('damage that the process of the repository reports does not count as an out
   await assert.rejects(sizeAfter(outage), outage);
 });
 
-test('no path leaves its folder', () => {
+test('a path from a repository cannot point outside its folder', () => {
   for (const path of ['../a', 'a/../../b', '/a', '.', ''])
     assert.throws(() => pathWithin('/folder', path), /invalid path/);
 });
@@ -189,14 +189,14 @@ for (const [moment, checks, lists] of [
     assert.equal((await repository.list('removing')).length, lists);
   });
 
-test('a listed copy stays if it is needed again', async () => {
+test('a copy that is listed for removal is kept if it is needed again', async () => {
   const { repository } = memoryRepository();
   await repository.copy(COPY, CONTENT);
   await repository.removeCopies([COPY], { requireSoleWriter: ignore, isNeeded: () => true });
   await readCopy(repository, COPY);
 });
 
-test('a retired name takes the alias that exists, and is refused if all aliases are retired too', async () => {
+test('a copy with a retired name reuses its existing alias, and fails if all aliases are retired too', async () => {
   const { unguarded } = memoryRepository();
   const ids = [randomUUID(), randomUUID()].sort();
   const aliases = ids.map((id) => aliasName(COPY, id));

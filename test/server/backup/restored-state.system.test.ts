@@ -104,7 +104,7 @@ test('a rotation that missed the repository leaves the previous material in use,
   }
 });
 
-test('a point that hangs on the server is reported once a call stops waiting for it', async (t) => {
+test('a point that is stuck inside the server is reported once a call stops waiting for it', async (t) => {
   const { source, file } = await setUp(t);
   const hung = Promise.withResolvers<never>();
   const backup = new ContinuousBackup({
@@ -216,7 +216,7 @@ test('an acknowledged rotation of the domain key completes on the restored serve
   assert.equal((await kms('Decrypt', encrypted)).Plaintext, Plaintext);
 });
 
-test('nine days later, a restore keeps the TLS authority and the journal, and the doubt about the clock lasts', async () => {
+test('a restore nine days later keeps the TLS authority and the journal, and still distrusts the clock', async () => {
   await site.use('data', 'repo', { args: ['--tls', 'auto'] });
   await site.operator('RevokeSessions');
   const key = await readFile(path('data/tls/ca.key'), 'utf8');

@@ -121,7 +121,7 @@ test('a row cannot plant a seal or a certificate authority', async (t) => {
   for (const path of paths) assert.ok(!existsSync(join(data, path)), path);
 });
 
-test('only a list that a row names is followed, and only within its folder', async (t) => {
+test('a part list is restored only if a row names it, and may only name files in its own folder', async (t) => {
   const { refuses, restore, archive, copy, data } = await backupOf(t, note('notes/list', { isList: true }));
   for (const path of ['notes/list', 'notes/part', 'notes/deleted']) await copy(path);
   const index = numberedName('content', 1, 'a');
@@ -136,7 +136,7 @@ test('only a list that a row names is followed, and only within its folder', asy
   assert.deepEqual(await readdir(join(data, 'notes')), ['list', 'part']);
 });
 
-test('only a range that a row names is restored, and no archive is read after it', async (t) => {
+test('only the ranges that rows name are restored, and reading stops once all are found', async (t) => {
   const { restore, archive, repository, data } = await backupOf(
     t,
     note('notes/pack', { range: { at: 0, size: 4 } }),
@@ -175,7 +175,7 @@ test('an outage while the undone calls are read fails the rollback', async (t) =
   await refuses({ at: 1, chosen, repository: withFaults(repository, { size }) }, /outage/);
 });
 
-test('a prefix that another server has, or takes at the same moment, is refused and kept', async (t) => {
+test('a prefix that another server owns, or claims concurrently, is refused and left unchanged', async (t) => {
   const { refuses } = await backupOf(t);
   const { settings: objectBucket, objects, faults } = useMemoryBucket(t);
   objects.set('content/theirs', Buffer.from('theirs'));

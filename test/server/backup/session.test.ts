@@ -157,7 +157,7 @@ test('a copy of the data folder does not continue the repository of its original
   await assert.rejects(open(), /This data folder is a copy/);
 });
 
-test('a journal has a point only if it has its last event and its unnumbered ones', async () => {
+test('a journal covers a point only if it has the last event and the unnumbered events of that point', async () => {
   const { plant, first, repository } = await setUp();
   const journal = { ...first.journal, size: 1, lastEvent: 'last' };
   const point = await plant({ journal }, VALID_MAC, ['outbox', 'unnumbered', 0]);
@@ -215,7 +215,7 @@ test('no snapshot names a segment that was not copied', async (t) => {
   await assert.rejects(writer.write(true), /has expired or cannot be read/);
 });
 
-test('a forged row in a pending point cannot have a file of the server copied', async () => {
+test('a forged row in a pending point cannot make the server copy one of its own files', async () => {
   const { plant, open } = await setUp();
   const row = ['row', 'note', 'a', 1, FORGED_MAC.toString('base64')] as const;
   await plant({ pending: [pointName(2)], content: 'content/2' }, VALID_MAC, row);
@@ -230,7 +230,7 @@ test('the next writer completes a pending point, and skips what needs no copy', 
   assert.ok(files.has('content/2'));
 });
 
-test('a snapshot whose point was never written does not count', async () => {
+test('a snapshot is ignored if its point was never written', async () => {
   const { plant, repository, source } = await setUp();
   assert.equal((await listSnapshots(repository, source)).length, 1);
   await plant({ number: 1, id: 'a-later-attempt' });
@@ -275,7 +275,7 @@ async function beforePruning() {
   return { ...server, kept, prune: () => new Pruner(repository, async () => new Set()).prune(kept, writer) };
 }
 
-test('nothing is pruned for a damaged snapshot', async () => {
+test('nothing is pruned if the snapshot to keep is damaged', async () => {
   const { files, kept, prune } = await beforePruning();
   files.set(snapshotName(kept), EMPTY);
   await assert.rejects(prune(), /snapshots.* is damaged/);

@@ -93,7 +93,7 @@ function saveAtOnce(
   return shared.save().finally(() => mock.restore());
 }
 
-test('nothing counts as saved before the start, in an outage, or by the progress of another repository', async (t) => {
+test('a commit does not count as saved before the start, in an outage, or because another repository has it', async (t) => {
   const node = await setUpNode(t);
   const { shared } = node;
   assert.equal(await saveAtOnce(t, node), false);
@@ -126,7 +126,7 @@ test('a node that is behind its repository stops and never leads', async (t) => 
   assert.deepEqual(reactions(), { stops: 1, leads: 0 });
 });
 
-test('a node whose repository is away does not stop', async (t) => {
+test('a node keeps running while its repository is unavailable', async (t) => {
   const { shared, repository, reactions } = await setUpNode(t);
   await repository.remove('repository.json');
   await shared.start();
@@ -205,7 +205,7 @@ function bind(t: TestContext, data: string, backup: string | null, front: object
   } as never);
 }
 
-test('a server starts neither with a repository in its data folder, nor without one while it is held', async (t) => {
+test('a server refuses a repository in its data folder, and a held server does not start without a repository', async (t) => {
   const data = await temporaryFolder(t);
   await assert.rejects(bind(t, data, join(data, 'repo')), /is in the data folder/);
   storeHold(data, 1);

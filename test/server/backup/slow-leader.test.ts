@@ -5,7 +5,7 @@ import { ContinuousBackup, type ContinuousParts } from '../../../src/server/back
 import { setUp } from './fixture.ts';
 import { until } from './site.ts';
 
-test('calls wait for it as long as for a new leader, before new keys are refused', async (t) => {
+test('calls wait as long for a slow leader as for a new one, before new keys are refused', async (t) => {
   const { source, file } = await setUp(t);
   let now = performance.now();
   t.mock.method(performance, 'now', () => now);

@@ -120,7 +120,7 @@ test('a leader whose term ends leaves the hand-over to the next', async (t) => {
   assert.deepEqual(await step(), draining);
 });
 
-test('a late step changes neither another stage nor another hand-over', async (t) => {
+test('a delayed step has no effect once the stage or the hand-over has changed', async (t) => {
   const { handOver } = await setUp(t, draining);
   await handOver.update({ ...draining, stage: 'resuming' }, () => 'delete');
   await handOver.update({ ...draining, deadline: 1 }, () => 'delete');

@@ -21,7 +21,7 @@ async function forge(backup: string): Promise<void> {
   await archive.publish(point, { authenticate: async () => [Buffer.alloc(33)] });
 }
 
-test('the vector of a repository restores suspended, unless it was forged', async (t) => {
+test('the repository vector is restored with its accounts suspended, and a forged copy is refused', async (t) => {
   const path = await unpackVector(t, 'backup-repository');
   const start = async (data: string) => {
     assert.deepEqual((await restoreBackup({ backup: path('backup'), data, tables: allTables })).losses, []);

@@ -151,7 +151,7 @@ test('the backup of keys continues while the host is down', async () => {
   assert.match((await operator<Status>('GetStatus')).Backup.NotBackedUp.join(), new RegExp(uncaptured));
 });
 
-test('after the loss of database and host, a restore has the same bytes, and fails what it lacks', async () => {
+test('after the loss of database and host, a restore has the same bytes, and marks missing disks as failed', async () => {
   await server.kill();
   rmSync(path('host'), { recursive: true });
   store = ['--store', await postgres.createDatabase()];
@@ -167,7 +167,7 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
 });
 
-test('giving up a host ends all waiting, refuses it with its files, and replaces it from the backup', async () => {
+test('after a host is abandoned, calls stop waiting, the old host is refused, and a new one is filled from the backup', async () => {
   const giveUp = (...flags: string[]) =>
     lockholm(['volume', 'give-up-host', '--data', server.data, ...flags]);
   assert.match((await giveUp('--yes')).stderr, /answers, so it is not lost/);

@@ -88,7 +88,7 @@ async function setUp(ids = [A], content = 'abc') {
   return { ...server, ...hosted, rows, captures, capturesParts, volumes, writer, differences, drain };
 }
 
-test('a manifest or block that the host has lost is missing, but an outage is no loss', async () => {
+test('a manifest or block that the host has lost counts as missing, but not during an outage', async () => {
   const { captures, answers } = await setUp();
   const [capture = assert.fail()] = await captures.list();
   const read = () => Promise.all([captures.readManifest(capture), captures.readBlock(capture, [0, ''])]);
@@ -106,7 +106,7 @@ test('the host hashes only the changed blocks, unless the earlier manifest is lo
   assert.equal(await count('hashStored', () => captures.take(true)), 3);
 });
 
-test('a host that is down is not waited for once for each volume, and all keep their captures', async () => {
+test('if the host is down, the backup waits for it only once, and all volumes keep their captures', async () => {
   const ids = Array.from({ length: 9 }, (_, i) => `vol-0000000${i}`);
   const { captures, answers, count, drain } = await setUp(ids);
   Object.assign(answers, { writeManifest: failWith(down), listChanges: failWith(down) });
@@ -116,7 +116,7 @@ test('a host that is down is not waited for once for each volume, and all keep t
   assert.ok((await count('listChanges', drain)) < ids.length);
 });
 
-test('a volume that is deleted during its capture is no failure', async () => {
+test('a volume that is deleted during its capture is not reported as a failure', async () => {
   const { captures, answers, rows } = await setUp();
   answers.clone = () => deleteRow(rows, volumeTable.name, rowIdOf(A)).then(failWith(gone));
   assert.deepEqual(await captures.take(true), { obsolete: await captures.list(), failed: [], captured: [] });
@@ -129,7 +129,7 @@ test('a volume whose first capture fails is named once', async () => {
   assert.deepEqual(await drain(), [B]);
 });
 
-test('an unchanged volume gets no difference, and a detached one does not need the host', async () => {
+test('an unchanged volume gets no differential capture, and a detached one is checked without the host', async () => {
   const { answers, rows, drain, differences } = await setUp();
   assert.deepEqual([await drain(), await differences()], [[], []]);
   await overwriteRow(rows, volumeTable.name, rowIdOf(A), volumeOf(A));
@@ -138,7 +138,7 @@ test('an unchanged volume gets no difference, and a detached one does not need t
   assert.deepEqual(await drain(), []);
 });
 
-test('a difference copies only its new blocks, and replaces the one before it', async () => {
+test('a differential capture copies only its new blocks, and replaces the previous one', async () => {
   const { images, drain, count, differences, files } = await setUp();
   images.set(A, 'Xbc');
   await drain();
@@ -148,7 +148,7 @@ test('a difference copies only its new blocks, and replaces the one before it', 
   assert.deepEqual([(await differences()).length, files.has(manifestCopy(first))], [1, false]);
 });
 
-test('a promoted server removes no difference before its first snapshot', async () => {
+test('a promoted server removes no differential capture before its first snapshot', async () => {
   const { images, drain, differences, files, writer, state, parts, repository } = await setUp();
   images.set(A, 'Xbc');
   await drain();
@@ -160,14 +160,14 @@ test('a promoted server removes no difference before its first snapshot', async 
   assert.deepEqual([await volumes.drain(ignore), files.has(manifestCopy(first))], [[], true]);
 });
 
-test('a difference with a block that cannot be read gets no row', async () => {
+test('a differential capture is not recorded if one of its blocks cannot be read', async () => {
   const { images, answers, drain, differences } = await setUp();
   images.set(A, 'Xbc');
   answers.readStored = async () => ({ data: Buffer.from('damaged') });
   assert.deepEqual([await drain(), await differences()], [[A], []]);
 });
 
-test('a difference whose base is dropped meanwhile gets no row', async () => {
+test('a differential capture is not recorded if its base is dropped meanwhile', async () => {
   const { captures, rows } = await setUp();
   const [volume = assert.fail()] = await listDisks(rows);
   const [base = assert.fail()] = await captures.list();
@@ -200,7 +200,7 @@ test('the image of a dropped capture stays while a backup may read it', async ()
   }
 });
 
-test('verify names a damaged difference, and takes no row of another table for one', async () => {
+test('verify reports a damaged differential capture, and does not mistake other rows for captures', async () => {
   const { images, drain, differences, commits, writer, repository, files } = await setUp();
   images.set(A, 'Xbc');
   await drain();

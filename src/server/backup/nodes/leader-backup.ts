@@ -1,4 +1,4 @@
-/** Writes the repository during one term of the leader, and publishes how far it has come. */
+/** Writes the repository during one term of the leader, and publishes its progress for the other nodes. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -20,7 +20,7 @@ export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | '
   readonly commits: NodeCommits;
 }
 
-/** How often the leader looks for commits, and a waiting node for progress. */
+/** How often the leader polls for commits, and how often a waiting node polls for progress. */
 export const POLL_MS = 25;
 /** The leader publishes at least this often, which shows that it is alive. */
 const PUBLISH_MS = 5000;
@@ -90,12 +90,12 @@ export class LeaderBackup {
   }
 
   async #save(): Promise<void> {
-    // An outage is published as such, and must not outlast its end here.
+    // `isDown` already reports an outage. Setting this flag too would keep reporting it after it has ended.
     this.#hasGivenUp = !(await this.continuous.save()) && !this.continuous.isDown;
     this.#saving = undefined;
   }
 
-  /** If the outcome cannot be stored, the next change of the table repeats the work. */
+  /** Answers a request to prune. If the outcome cannot be stored, the table's next change causes a retry. */
   async #prune(): Promise<void> {
     const { rows } = this.#parts;
     this.#hasPruneRequest = false;
@@ -124,7 +124,7 @@ export class LeaderBackup {
     if (last && isDeepStrictEqual(last.facts, facts) && performance.now() - last.at < PUBLISH_MS) return;
     await retryConflicts(async () => {
       const [stored] = await rows.getTogether([[progressTable, PROGRESS_ROW]]);
-      // A new leader knows less than its predecessor until it has opened the repository.
+      // Until a new leader has opened the repository, keep the state that its predecessor published.
       const known = stored?.value.path === path ? stored.value : undefined;
       const { problem: _, ...before } = known?.state ?? state;
       const positions = [saved?.position, known?.position].map((each) => BigInt(each ?? 0));

@@ -1,4 +1,7 @@
-/** Like ../write/commit-tracker.ts, for a node of several. What is not backed up yet is known from rows. */
+/**
+ * Like ../write/commit-tracker.ts, but for one of several nodes. The list of key material that is not backed
+ * up yet is stored in rows, so that every node sees it.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { assertDefined } from '../../../base/ids.ts';
@@ -18,7 +21,7 @@ export interface TrackedBackup {
   readonly authenticator: RowAuthenticator;
   /** See `Backup.save`. */
   save(): Promise<boolean>;
-  /** Resolves when it is known whether the repository takes writes. */
+  /** Returns whether the repository accepts writes. */
   probe(): Promise<boolean>;
 }
 
@@ -70,8 +73,11 @@ export class NodeCommits {
     this.#unsaved.size > 0 && this.#refusesInOutage() ? this.#unsaved : undefined;
 
   /**
-   * See `CommitTracker.beforeAnswer`. Every change also reads the feed after its commit. A hand-over does not wait for a node
-   * that is frozen, which must then learn of it before it acknowledges an upload that the last point lacks.
+   * See `CommitTracker.beforeAnswer`.
+   *
+   * After any commit, a node also reads the change feed before it answers. A hand-over does not wait for a
+   * frozen node. When that node wakes up, the feed keeps it from acknowledging an upload that the last point
+   * lacks.
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.#backup === undefined) return undefined;
@@ -106,7 +112,7 @@ export class NodeCommits {
     };
     const mac = assertDefined((await backup.authenticator.authenticate([row]))[0], 'MAC');
     const result = await store.commit({ ...change, put: [...put, { ...row, mac }] });
-    // The new rows are about to enter the cache.
+    // Load the list now, because other calls can use the new rows as soon as they are cached.
     await this.#load();
     return result;
   }

@@ -35,7 +35,7 @@ export interface HandOverRecord {
   /** The times at which draining began and fails, in milliseconds since the epoch. */
   readonly began: number;
   readonly deadline: number;
-  /** The names of the nodes that have stopped answering. */
+  /** The names of the nodes that have begun to refuse calls. */
   readonly paused: readonly string[];
   /** Describes the work that is left, or why it has failed. */
   readonly detail: string;
@@ -48,7 +48,10 @@ export interface HandOverRecord {
 export const handOverTable = progressTable.as<HandOverRecord>();
 export const HAND_OVER_ROW = 'hand-over';
 
-/** The commit that creates key material names its rows here. The leader deletes the row once they are backed up. */
+/**
+ * Lists the row ids of new key material. The commit that creates the material adds this row, and the leader
+ * deletes it once the material is backed up.
+ */
 export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>({
   name: 'unsaved-key',
   ...ofRunningNodes,

@@ -1,4 +1,8 @@
-/** The continuous backup of several nodes. The leader writes it, and every node waits for the position that it publishes. */
+/**
+ * The continuous backup of several nodes. Only the leader writes the repository (leader-backup.ts), and it
+ * publishes the position up to which commits are backed up. A call on any node waits for that position to
+ * reach its own commit.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
@@ -27,7 +31,7 @@ export class SharedBackup implements Backup {
   readonly #parts: SharedBackupParts;
   #progress: Stored<Progress> | undefined;
   /** When the leader last published, by `performance.now`. */
-  #heard = 0;
+  #lastPublishedAt = 0;
   /** The position of the last commit to a `sync` table that this node has seen. */
   #lastSync = 0n;
   #started: Promise<void> | undefined;
@@ -50,7 +54,7 @@ export class SharedBackup implements Backup {
   }
 
   get #isSilent(): boolean {
-    return performance.now() - this.#heard > LEADER_WAIT_MS;
+    return performance.now() - this.#lastPublishedAt > LEADER_WAIT_MS;
   }
 
   get #isAvailable(): boolean {
@@ -92,12 +96,12 @@ export class SharedBackup implements Backup {
     return true;
   }
 
-  /** Returns whether the repository took writes when the leader last reported. */
+  /** Returns whether the repository accepted writes when the leader last reported. */
   async probe(): Promise<boolean> {
     return this.#isAvailable;
   }
 
-  /** Each term compares again, because the database may have lost the last commits of the leader before. */
+  /** Each new leader compares again, because the database may have lost its predecessor's last commits. */
   async isCompared(): Promise<boolean> {
     return (await this.#writer?.continuous.isCompared()) ?? false;
   }
@@ -107,7 +111,10 @@ export class SharedBackup implements Backup {
     return (await this.#writer?.continuous.mayRemove()) ?? false;
   }
 
-  /** An outcome is stored only for the newest request, so its snapshot was taken after this call. */
+  /**
+   * Asks the leader to prune, and waits for the outcome. The leader answers only the newest request, so the
+   * snapshot that it keeps was taken after this call.
+   */
   async prune(): Promise<number> {
     const { rows } = this.#parts;
     await retryConflicts(async () =>
@@ -124,8 +131,8 @@ export class SharedBackup implements Backup {
 
   async #start(): Promise<void> {
     const { rows, leader } = this.#parts;
-    this.#heard = performance.now();
-    // A checkpoint waits for its tree, or a failover could take back entries that it has signed.
+    this.#lastPublishedAt = performance.now();
+    // The log's tree is included, because a failover must not lose entries that a checkpoint has signed.
     for (const table of [
       ...this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'),
       treeTable,
@@ -135,7 +142,7 @@ export class SharedBackup implements Backup {
     await this.#load();
     await this.#noteSync(await this.#unsavedChanges());
     if (await this.#isBehind()) return;
-    this.#heard = performance.now();
+    this.#lastPublishedAt = performance.now();
     this.#stopLeading = leader.whileLeading((term) => {
       const writer = new LeaderBackup(this.#parts, term, () => this.#isSaved);
       this.#writer = writer;
@@ -166,12 +173,14 @@ export class SharedBackup implements Backup {
   readonly #load = coalesceRuns(async () => {
     const [stored] = await this.#parts.rows.getTogether([[progressTable, PROGRESS_ROW]]);
     if (stored?.value.path !== this.#parts.path || stored.mac === this.#progress?.mac) return;
-    // The row may be old, so this node looks for itself.
+    // The row may be outdated, so this node checks the repository itself.
     if (stored.value.isBehind && this.#progress !== undefined) void this.#isBehind();
-    [this.#progress, this.#heard] = [stored, performance.now()];
+    [this.#progress, this.#lastPublishedAt] = [stored, performance.now()];
   });
 
-  /** Other failures are the leader's to report. */
+  /**
+   * Returns whether the database is behind the repository. Other failures are left for the leader to report.
+   */
   #isBehind(): Promise<boolean> {
     const checking = this.read((repository) => readOwnHead(repository, this.#parts)).then(
       () => false,
@@ -193,7 +202,9 @@ export class SharedBackup implements Backup {
     return read(accessThrough(child, new AbortController().signal)).finally(() => child.kill());
   }
 
-  /** All waiting calls share the queries. If the database is away, they wait until the leader counts as silent. */
+  /**
+   * All waiting calls share one poll. If the database is down, they wait until the leader counts as silent.
+   */
   readonly #poll = coalesceRuns(async () => {
     await delay(POLL_MS);
     await this.#parts.rows.refresh().catch(() => undefined);

@@ -20,9 +20,9 @@ export const createBackup = ({ lone, loneBounds }: BackupParts) =>
     audit: ['Path'],
     async run({ Path }, call) {
       const record = await lone
-        .begin(Path, loneBounds(), (made) => {
-          call.record.responseElements = { backupId: made.id, path: made.path };
-          return call.commit(backupTable.insert(made.id, made));
+        .begin(Path, loneBounds(), (pending) => {
+          call.record.responseElements = { backupId: pending.id, path: pending.path };
+          return call.commit(backupTable.insert(pending.id, pending));
         })
         .catch((error: unknown) => {
           throw error instanceof BackupError ? validationError(error.message) : error;

@@ -2,7 +2,7 @@ import { flag, isoTime, structure, text } from '../../../base/aws/operator-shape
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { BackupParts } from '../status.ts';
 
-/** Returns the state that `lockholm recover` has brought the server to, if that has yet to be approved. */
+/** Returns the result of `lockholm recover`, if it is still waiting for approval. */
 export const describeRecovery = ({ suspension }: BackupParts) =>
   operatorOperation({
     name: 'DescribeRecovery',

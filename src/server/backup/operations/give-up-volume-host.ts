@@ -1,4 +1,4 @@
-/** The operations of `lockholm volume give-up-host`. ../volumes/replacement-host.ts does what follows. */
+/** The operations of `lockholm volume give-up-host`. ../volumes/replacement-host.ts fills the next host. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -17,7 +17,7 @@ const EFFECTS = [
   'Volumes and snapshots that are not completely in the backup fail.',
 ];
 
-/** Says what giving up the volume host would lose. */
+/** Returns what would be lost by giving up the volume host. */
 export const describeVolumeHost = (parts: WatchedBackup) =>
   operatorOperation({
     name: 'DescribeVolumeHost',
@@ -25,7 +25,7 @@ export const describeVolumeHost = (parts: WatchedBackup) =>
     output: structure({
       GivenUp: flag,
       Effects: listOf(text),
-      /** `SavedTime` is that of the content that the backup has, if it has any. */
+      /** `SavedTime` is the time of the content in the backup. It is absent if the backup has no content. */
       Disks: listOf(structure({ Id: text, AccountId: text, SavedTime: text }, ['SavedTime'])),
     }),
     readOnly: true,

@@ -1,6 +1,9 @@
 /**
- * The operations of `lockholm backup hand-over`. They need no approval, because the time that a server is handed over counts
- * like time that it is off: no timer runs, and the clock guard then delays what is due. Promoting the successor does need it.
+ * The operations of `lockholm backup hand-over`.
+ *
+ * They need no approval, because a hand-over has the same effect as switching the server off. No timer runs
+ * meanwhile, and afterwards the clock guard delays whatever has become due. Promoting the successor does need
+ * approval.
  */
 
 import { count, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -9,7 +12,7 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { HAND_OVER_ROW, handOverTable } from '../nodes/records.ts';
 import type { WatchedBackup } from '../problems.ts';
 
-/** The clock guard ignores a day, so it need not know of a hand-over that has failed. */
+/** The clock guard tolerates a pause of one day, so a failed hand-over need not be reported to it. */
 const MAX_SECONDS = 86_400;
 
 /** Begins a hand-over, unless there is one already. */
@@ -68,7 +71,10 @@ export const describeHandOver = ({ handOver }: WatchedBackup) =>
     },
   });
 
-/** Lets the server serve again, as soon as no last point can mislead a successor. */
+/**
+ * Cancels a hand-over. If a last point may have been written, the server first writes another one, so that no
+ * successor can be promoted from the outdated point.
+ */
 export const cancelHandOver = ({ handOver, path }: WatchedBackup) =>
   operatorOperation({
     name: 'CancelHandOver',

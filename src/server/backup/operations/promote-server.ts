@@ -50,7 +50,7 @@ export const promoteServer = (parts: BackupParts) =>
       const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
       if (restore.value.promoted === 'no') {
         await checkRepository(restore.value, UpToDate, parts);
-        // If the server had no later state, it made no later backup either.
+        // The old server stopped at the restored time, so it cannot have made later backups.
         const unknown = UpToDate && (await getBackup(rows, unknownBackupsId(restore.value.id)));
         await call.commit(
           joinChanges(
@@ -88,8 +88,9 @@ export const promoteServer = (parts: BackupParts) =>
   });
 
 /**
- * The first point may wait for HSMs that are starting, or for a leader, which is not a failure of the repository. After a
- * failure, the backup needs a moment to notice that the operator has repaired it.
+ * Retries until the first point is written, or the time runs out. The limit is long while the point waits for
+ * starting HSMs or for a leader. After a failure of the repository it is short, and only gives the backup
+ * time to notice a repair.
  */
 async function saveFirstPoint(backup: Backup): Promise<boolean> {
   for (const began = performance.now(); ; await delay(RETRY_MS)) {

@@ -13,7 +13,10 @@ import type { BackupParts } from '../status.ts';
 
 const output = structure({
   RestoredTo: text,
-  /** Whether an earlier restore suspended the account, so that more was undone than the last one knows of. */
+  /**
+   * Whether an earlier restore suspended the account. If so, it may also lack changes from before
+   * `RestoredTo`.
+   */
   SuspendedEarlier: flag,
   /** What runs as soon as the account is resumed. */
   Overdue: listOf(text),

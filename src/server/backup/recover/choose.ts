@@ -1,6 +1,8 @@
 /**
- * Carries out the operator's choice for the database of nodes. Either way the database then counts as restored: a new log
- * begins, and all accounts are suspended until the custodians approve. So nothing outside it is touched before that.
+ * Carries out the choice that the operator made in `lockholm recover`, for the database of several nodes.
+ *
+ * Whether it is rolled forward or kept, the database then counts as restored. A new log begins, and all
+ * accounts are suspended until the custodians approve. Until then, nothing outside the database is changed.
  */
 import { rm } from 'node:fs/promises';
 import { choicePath, pendingRestorePath } from '../../../base/files/data-files.ts';
@@ -37,8 +39,8 @@ export async function carryOut(choice: Choice, data: string, parts: ReconcilerPa
 }
 
 /**
- * Opens the gate without a comparison, because the restore will suspend all accounts. Returns undefined instead if it has
- * been promoted already, so that a leftover file clears no hold.
+ * Opens the gate without a comparison, because the restore will suspend all accounts. Returns undefined if
+ * that restore was already promoted, so that a leftover file cannot end a hold.
  */
 export const openForRestore = (
   { id }: PendingRestore,
@@ -61,7 +63,7 @@ async function markRestored(
   const state = await readStoredState(inside, parts.postgres, parts.engine);
   if (state === undefined)
     throw new BackupError('target', 'the database is empty, so there is nothing to recover');
-  // The first start would take a restore with this id for complete, and suspend no account.
+  // With a reused id, the first start would treat the restore as complete, and suspend no account.
   if (state.restore?.id === id) throw new BackupError('target', 'this choice was carried out before');
   if (inside.head.isOpen && (await readLiveNodes(inside, parts.clock.now())).length > 0)
     throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
@@ -70,7 +72,8 @@ async function markRestored(
   // The repository may lack revocations that were acknowledged in its outage. The accounts then stay suspended.
   const after = point && (await readStoredState(inside, parts.postgres, parts.engine));
   const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
-  // The first start trusts the rows that no backup has, so none of them may decide anything.
+  // The first start cannot check the rows that are in no backup, so delete those that could affect a
+  // decision.
   await breakHistory(
     inside,
     [...emptiedTables(parts.tables), sharedSettingsTable.name, progressTable.name],
@@ -78,7 +81,7 @@ async function markRestored(
   );
   await recordRestore(inside, id);
   await acceptLostCommits(inside);
-  // The reports stay until the choice is removed, so that a repetition comes to the same result.
+  // Keep the nodes' reports until the choice is removed, so that a retry gets the same result.
   await closeGate(inside);
   return {
     ...{ format: 2, id, store: 'in-place', isRecovery: true, clusters: [], proofs: [] },

@@ -1,8 +1,9 @@
 /**
  * Keeps a copy of a data folder from continuing the repository while its original is off.
  *
- * Such a copy has every point, so no comparison of histories can tell it from a folder that was moved. But a move leaves
- * nothing behind. So each point names its folder, and a server in another one looks whether that still has the same server.
+ * Such a copy has every point, so its history looks exactly like that of a folder that was moved. The
+ * difference is that a move leaves nothing behind. So each point records the path of its data folder. A
+ * server that starts under another path checks whether the original is still there.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { nodePath, storePath } from '../../../base/files/data-files.ts';
@@ -27,7 +28,7 @@ export async function refuseCopiedFolder(
   );
 }
 
-/** A link or a second mount shows the same database under another path. */
+/** Returns whether the folder has another copy of this server. A link or a second mount is not a copy. */
 async function hasOriginal(folder: string, { data, writer }: Pick<BackupSource, 'data' | 'writer'>) {
   const own = await stat(storePath(data), { bigint: true });
   const other = await stat(storePath(folder), { bigint: true });

@@ -1,4 +1,4 @@
-/** A held front and `lockholm recover` exchange these: docs/internals/formats/history.md, "Holds". */
+/** The messages between a held front and `lockholm recover`: docs/internals/formats/history.md, "Holds". */
 import { choicePath } from '../../../base/files/data-files.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 
@@ -17,7 +17,7 @@ export interface Hold {
   readonly hasBucket?: boolean;
 }
 
-/** The operator's choice for the database of nodes. `id` becomes that of the restore. */
+/** The operator's choice for the database of several nodes. `id` becomes the id of the restore. */
 export interface Choice {
   readonly id: string;
   readonly way: 'forward' | 'keep';

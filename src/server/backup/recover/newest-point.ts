@@ -26,10 +26,16 @@ export interface ReconcilerParts {
   readonly repository: { readonly path: string; readonly files: Repository } | undefined;
 }
 
-/** Once a loss is known, the repository is probably ahead, and opening without it would make the two diverge. */
+/**
+ * How long to wait for the repository. The wait is longer after a known loss: the repository is then probably
+ * ahead, and opening the gate without it would make the two diverge.
+ */
 const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
 
-/** Returns the newest point, which is not authenticated yet, or undefined if the repository has none or does not answer in time. */
+/**
+ * Returns the newest point, without authenticating it. Returns undefined if the repository has no point, or
+ * does not answer in time.
+ */
 export async function findNewest(
   { repository, log }: ReconcilerParts,
   hasLost: boolean,
@@ -51,7 +57,10 @@ export async function findNewest(
   });
 }
 
-/** Returns undefined unless the point is one of this server's own, and the server is no drill. The backup reports the rest. */
+/**
+ * Returns what is needed to roll forward. Returns undefined if the server is a drill, or if the point is not
+ * its own. The continuous backup reports such a point later.
+ */
 export async function rollPartsFor(
   { repository, tables }: ReconcilerParts,
   { inside, source, parts, journal, restore }: StoredState,
@@ -74,7 +83,10 @@ export async function rollPartsFor(
   };
 }
 
-/** Rethrows an error of the database, its journal or an engine. Any other is the repository's, which the next attempt asks again. */
+/**
+ * Describes an error of the repository, which the next attempt will read again. Rethrows errors of the
+ * database, the journal or an engine.
+ */
 export function repositoryProblem(error: unknown): { readonly problem: string } {
   if (error instanceof CodedError) throw error;
   return { problem: messageOf(error) };

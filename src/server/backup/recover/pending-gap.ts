@@ -1,4 +1,7 @@
-/** Keeps a gap in the head until a node has journalled it. It has a MAC, or a database writer could choose its times. */
+/**
+ * Stores a gap in the database's head until a node has journalled it. The gap has a MAC. Otherwise an
+ * attacker who can write to the database could change its times.
+ */
 import type { Gap } from '../../log/history/gaps.ts';
 import type { StoredHistory } from '../../log/history/history.ts';
 import { entryTime } from '../../platform/audit/entry.ts';
@@ -13,7 +16,9 @@ const MAC_MAX = 64;
 const factsOf = ({ number, from, to, isRolledForward, leaves }: Gap) =>
   macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward, leaves])));
 
-/** Returns null if there is none, or if it is forged. The nodes that know of a loss then note it again. */
+/**
+ * Returns null if there is no gap, or if it is forged. Any node that has seen the loss then stores it again.
+ */
 export async function readPendingGap(
   { head }: InsideGate,
   authenticator: RowAuthenticator,
@@ -49,7 +54,10 @@ export async function noteGap(
   return gap;
 }
 
-/** Returns the time of about the last event up to `time`. Other nodes may have written on since a loss. */
+/**
+ * Returns the approximate time of the last event at or before `time`. That need not be the journal's last
+ * event, because other nodes may have kept writing after the loss.
+ */
 export async function lastEventUpTo(journal: LogSnapshot, time: number): Promise<number> {
   let [low, high, found] = [journal.first, journal.size, 0];
   while (low < high) {

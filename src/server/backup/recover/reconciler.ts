@@ -1,9 +1,13 @@
 /**
  * Decides whether the gate of a database opens: docs/internals/decisions/one-history.md.
  *
- * Each node leaves its history at the gate. If all that were running find everything that they have seen, the gate opens
- * at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead. What is still missing
- * then decides: lost events become a gap, and a lost change to a key or a right holds the server.
+ * After a failover, a database may have lost commits that were acknowledged, such as a revocation. The gate
+ * keeps nodes from using the database until that has been checked.
+ *
+ * Each node leaves its history at the gate. If all that were running find everything that they have seen, the
+ * gate opens at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead.
+ * What is still missing then decides: lost events become a gap, and a lost change to a key or a right holds
+ * the server.
  */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -54,7 +58,7 @@ import {
 export interface Testimony {
   readonly node: string;
   readonly history: History | undefined;
-  /** Whether this node has served since its supervisor started. Only then does it know that its database is no copy. */
+  /** Whether this node has served since its supervisor started. If not, its database could be a copy. */
   readonly wasServing: boolean;
   /** The nodes that it has seen running. */
   readonly nodes: readonly string[];
@@ -62,7 +66,12 @@ export interface Testimony {
   readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
 }
 
-/** `waiting`: other nodes have yet to report, or to complete a restore. `isIntact`: a running front can continue. `gap` has yet to be journalled. */
+/**
+ * The result of one attempt to pass the gate.
+ * - `open`: the node may serve. If `isIntact`, a running front can continue. `gap` must still be journalled.
+ * - `waiting`: other nodes have yet to report, or to complete a restore.
+ * - `held`: the node must not serve.
+ */
 export type Outcome =
   | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
   | { readonly is: 'waiting' }
@@ -70,12 +79,21 @@ export type Outcome =
 
 /** A running node reaches the gate within a second. One that comes later can still close it again. */
 const REPORTS_MS = 2000;
-/** The name of the report that records a hold because of the repository, so that a node without one is held too. */
+/**
+ * A hold that the repository causes is stored as a report with this name. It then also holds the nodes that
+ * have no repository.
+ */
 const REPOSITORY_REPORT = 'repository';
-/** Stands for a point of another history. No point of this one makes up for it, so only a recovery ends that hold. */
+/**
+ * The number that is reported for a point of another history. No real point reaches it, so only a recovery
+ * ends that hold.
+ */
 export const FOREIGN_POINT = Number.MAX_SAFE_INTEGER;
 
-/** These describe the database and its bucket, and stay true. A surviving row of another could delete a live object. */
+/**
+ * These tables are in no backup, but survive a roll forward, because they describe the database and its
+ * bucket. The other such tables are emptied: an outdated row in one could cause a live object to be deleted.
+ */
 const KEPT: readonly Table<object>[] = [
   claimTable,
   leaderTable,
@@ -85,7 +103,7 @@ const KEPT: readonly Table<object>[] = [
   sharedSettingsTable,
 ];
 
-/** Returns the tables that no backup has, and whose rows do not fit a later state. */
+/** Returns the names of the tables that are emptied when the database is rolled forward. */
 export const emptiedTables = ({ allTables }: Tables): readonly string[] =>
   allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);
 
@@ -121,7 +139,10 @@ export class Reconciler {
     return readStoredState(inside, this.#parts.postgres, this.#parts.engine);
   }
 
-  /** The folder of a node that has not served may come from another database. Only the log's id is authentic. */
+  /**
+   * Returns this node's history if it is about this database. If the node has not served yet, its folder may
+   * come from another database. The log's id is compared too, because the head's id has no MAC.
+   */
   #historyFor(head: GateHead, log?: string): History | undefined {
     const { history, wasServing } = this.#own;
     return wasServing || history?.commit.id === head.id || history?.log === log ? history : undefined;
@@ -139,7 +160,10 @@ export class Reconciler {
     return history === undefined ? 'nothing' : findLoss(history, state);
   }
 
-  /** Whether a running front can continue. Unlike a history, its caches are also spoilt by a loss that was accepted. */
+  /**
+   * Returns whether a running front can continue without a restart. Any loss rules that out, even an accepted
+   * one, because the front's caches may still have the lost rows.
+   */
   async #isIntact(state: StoredState): Promise<boolean> {
     const { inside, gaps, parts } = state;
     const { history, isContinuedBy } = this.#own;
@@ -178,7 +202,9 @@ export class Reconciler {
     return { reports, isComplete: (await readLiveNodes(inside)).every(({ id }) => reported.has(id)) };
   }
 
-  /** The gate has opened without this node, which knows of more than the others did. */
+  /**
+   * Handles a node that arrives after the gate has opened, and has seen events that the other nodes had not.
+   */
   async #recordLateLoss(state: StoredState, loss: Loss): Promise<Outcome> {
     const { inside, journal, pendingGap } = state;
     const { history, wasServing } = this.#own;
@@ -230,7 +256,7 @@ export class Reconciler {
     // A node that has not reported may have answered calls in the lost time.
     const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
     if (roll && ahead?.leaves) {
-      // The feed then begins after that point, so the next one has all rows.
+      // Move the change feed past the newest point, so that the next point includes all rows.
       const position = [inside.head, roll.newest.summary]
         .map((each) => BigInt(each.position))
         .reduce((a, b) => (a > b ? a : b));
@@ -249,7 +275,8 @@ export class Reconciler {
       ...(ahead?.leaves && { leaves: ahead.leaves }),
     };
     const gap = isGap ? await noteGap(state, facts) : state.pendingGap;
-    // A copy that was started with a node's folder has lost commits too, and must not get the original's hosts.
+    // Accept the loss only on the word of nodes that were serving. A copy that was started with a node's
+    // folder also lacks commits, and must not take over the original's hosts.
     if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
       await acceptLostCommits(inside);
     return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
@@ -264,13 +291,15 @@ export class Reconciler {
     try {
       const missed = await findMissed(parts);
       if (missed.points.length === 0) return undefined;
-      // A copy of the database has the seal too, and its deletions must never reach the original.
+      // Apply points automatically only if this node saw their writers running. A copy of the database has
+      // the seal too, and its deletions must never reach the original.
       const { wasServing, nodes } = this.#own;
       if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
         return await applyPoints(parts, missed).then(
           (end) => ({ end }),
           async (error: unknown) => {
-            // The gate has opened while the repository was away. If only events were lost, the database is right.
+            // The two have diverged, because the gate opened while the repository was unavailable. If the
+            // database lacks only events, keep it as it is.
             if (!(error instanceof DivergedError && (await mayLeave(parts, missed)))) throw error;
             await parts.inside.query('ROLLBACK TO compared');
             return { end: missed.base.time, leaves: newest.hash };
@@ -310,7 +339,7 @@ export async function countOpening(inside: InsideGate): Promise<GateHead> {
   return readGateHead(inside);
 }
 
-/** Afterwards no node or host misses a commit that it has seen before. */
+/** Makes nodes and hosts accept this database, although it lacks commits that they have seen. */
 export const acceptLostCommits = (inside: InsideGate) =>
   inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
 

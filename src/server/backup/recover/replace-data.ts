@@ -1,7 +1,9 @@
 /**
- * Rolls a single server forward, by exchanging its data for a restore of its repository. `lockholm recover` puts that in
- * `recovering/ready`, and the next front makes the exchange before it opens anything. Each step is a rename, so the
- * start after a kill continues. The earlier data is kept, because it may have objects that no point has.
+ * Rolls a single server forward, by replacing its data with a restore of its repository.
+ *
+ * `lockholm recover` restores into `recovering/ready`. The next front swaps that with the current data before
+ * it opens anything. Each step is a rename, so after a kill the next start continues the swap. The replaced
+ * data is kept, because it may have objects that are in no point.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';

@@ -1,9 +1,10 @@
 /**
- * Brings the database of nodes up to the newest point of its repository, within the transaction of the gate.
+ * Brings the database of several nodes up to the newest point of its repository, in the gate's transaction.
  *
- * The database is at some state between two points. The later points have each row that changed after the earlier one,
- * and the rest of the journal, so applying them gives exactly the state of the newest. That holds only if the database
- * has nothing that they lack, which is checked on the way. Every point is authenticated, and chained to the next.
+ * The database's state lies somewhere between two points. The points that follow contain every row that
+ * changed since the first of the two, and the rest of the journal. Applying them therefore gives exactly the
+ * state of the newest point, unless the database has changes that they lack. That is checked while they are
+ * applied. Every point is authenticated, and chained to the next by its hash.
  */
 import { hash, randomUUID } from 'node:crypto';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
@@ -49,17 +50,20 @@ export interface RollParts {
 }
 
 /** `base` is the last point that the database has. */
-export interface Missed {
+export interface MissedPoints {
   readonly base: Point;
   readonly points: readonly Archive<Point>[];
 }
 
 const PAGE_ROWS = 500;
-/** A former primary does not reach the position of a claim, so its leader finds itself behind. */
+/**
+ * A claim advances the position by this much. A former primary never gets that far, so a leader that still
+ * uses it detects that it is behind.
+ */
 export const POSITION_LEAP = 1_000_000_000n;
 
 const cannot = (why: string): BackupError => new BackupError('behind', why);
-/** The database has continued from before the newest point. */
+/** The database has changes that the repository lacks, and also lacks some of its points. */
 export class DivergedError extends BackupError {
   constructor() {
     super('behind', 'the database has changes that the repository lacks');
@@ -67,7 +71,7 @@ export class DivergedError extends BackupError {
 }
 
 /** Returns the points that the database lacks, oldest first. Rejects with BackupError. */
-export async function findMissed(parts: RollParts): Promise<Missed> {
+export async function findMissed(parts: RollParts): Promise<MissedPoints> {
   const { inside, repository, newest, source, journal } = parts;
   const points: Archive<Point>[] = [];
   let point = newest;
@@ -78,14 +82,17 @@ export async function findMissed(parts: RollParts): Promise<Missed> {
     points.push(point);
     point = await openAuthentic<Point>(repository, pointName(number - 1), source);
     if (point.hash !== previous) throw cannot(`${point.name} was replaced`);
-    // The database ends a transaction that is silent for long.
+    // Keep the transaction alive. PostgreSQL ends one that is idle for too long.
     await inside.query('SELECT');
   }
   return { base: point.summary, points: points.reverse() };
 }
 
-/** Applies the points, and returns the time of their last entry. Rejects with BackupError, after which nothing may be committed. */
-export async function applyPoints(parts: RollParts, { base, points }: Missed): Promise<number> {
+/**
+ * Applies the points, and returns the time of their last entry. If it rejects with BackupError, the caller
+ * MUST NOT commit.
+ */
+export async function applyPoints(parts: RollParts, { base, points }: MissedPoints): Promise<number> {
   const { inside, repository } = parts;
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
@@ -99,7 +106,8 @@ export async function applyPoints(parts: RollParts, { base, points }: Missed): P
         unexplained.delete(`${head[1]} ${head[2]}`);
         if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
       } else if (head[0] === 'outbox') unnumbered.push(eventOfRecord(head, body));
-      // The writer follows each range of a segment's log with that of its bodies. Offset 0 has the headers.
+      // A range of a segment's `.log` file is always followed by the matching range of its `.bodies` file.
+      // The ranges at offset 0 are their headers.
       else if (head[0] !== 'range') continue;
       else if (head[2] === 0) journal.beginSegment();
       else if (head[1].endsWith('.log')) envelopes = body;
@@ -113,12 +121,13 @@ export async function applyPoints(parts: RollParts, { base, points }: Missed): P
 }
 
 /**
- * Whether the points may be left behind: the database has their every change to a key or a right, and no other database
- * has claimed the repository among them. Rejects with BackupError.
+ * Returns whether the database may continue without applying the points. It must already have all their
+ * changes to keys and rights, and none of them may be another database's claim on the repository. Rejects
+ * with BackupError.
  */
 export async function mayLeave(
   { repository, journal }: RollParts,
-  { base, points }: Missed,
+  { base, points }: MissedPoints,
 ): Promise<boolean> {
   if (points.some(({ summary }) => BigInt(summary.position) - BigInt(base.position) >= POSITION_LEAP))
     return false;
@@ -151,7 +160,10 @@ async function changedSince({ inside, tables }: RollParts, { position }: Point):
   return new Set((await inside.query<{ key: string }>(sql, [position, names])).map(({ key }) => key));
 }
 
-/** The content of objects and volumes is outside the database, so only bundles of tiles are fetched. */
+/**
+ * Stores rows, and the bundles of tiles that they name. Objects and volumes need no copy, because their
+ * content is not in the database.
+ */
 async function putRows({ inside, repository }: RollParts, rows: readonly Row[]): Promise<void> {
   await replaceRows(inside, rows);
   for (const row of rows.filter(({ table, version }) => table === bundleTable.name && version > 0)) {
@@ -172,7 +184,7 @@ class JournalTail {
   readonly #parts: RollParts;
   #stored: StoredHead;
   #isNewSegment = false;
-  /** The events that wait in the database, and that no point has had so far. */
+  /** The database's unnumbered events that have not appeared in any point so far. */
   readonly #waiting: Map<string, EncodedEvent>;
 
   constructor(parts: RollParts, size: number) {
@@ -180,7 +192,9 @@ class JournalTail {
     this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
   }
 
-  /** Later points continue the same files only if the database begins its segments at the same entries. */
+  /**
+   * Begins a segment where the points begin one. Otherwise later points could not continue the same files.
+   */
   beginSegment(): void {
     this.#isNewSegment = this.size >= this.#parts.journal.size;
   }
@@ -201,7 +215,8 @@ class JournalTail {
     const { size, taken, writers } = this.#parts.journal;
     if (size > this.size) throw new DivergedError();
     for (const { id } of unnumbered) this.#waiting.delete(id);
-    // A call's event can reach the standby just before the cut of a point sees it. The change of a row cannot.
+    // The database may have a call's event that the newest point just missed, which is harmless. An event
+    // that changes rows means that the two have diverged.
     const others = [...this.#waiting.values()];
     if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw new DivergedError();
     const { lastTime } = this.#stored.head;
@@ -223,13 +238,14 @@ class JournalTail {
 }
 
 /**
- * Takes the name of the next point, with a point that changes nothing, and returns its position. A leader that still runs
- * on the former primary can then write no more, and of two copies only one continues. Rejects if the name is taken.
+ * Claims the repository by writing an empty next point, and returns that point's position. Rejects if the
+ * point exists already. A leader that still runs on the former primary can then no longer write. And if two
+ * copies of the database try this, only one succeeds.
  */
 export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
   const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
   const position = String(BigInt(last.position) + POSITION_LEAP);
-  // It keeps the writer, so that the nodes which vouch for that can repeat the work after a kill.
+  // Keep the last point's `writer`. The nodes that trust that writer can then retry after a kill.
   const point = {
     ...last,
     number: last.number + 1,

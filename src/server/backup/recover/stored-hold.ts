@@ -17,7 +17,10 @@ const REPOSITORY_MS = 30_000;
 
 export const isHeld = (data: string): boolean => existsSync(holdPath(data));
 
-/** `time` is that of the server's state, in milliseconds since the epoch. It is synchronous, because the caller exits at once. */
+/**
+ * Stores the hold. `time` is the time of the server's state, in milliseconds since the epoch. The function is
+ * synchronous, because the caller exits at once.
+ */
 export function storeHold(data: string, time: number): void {
   if (isHeld(data)) return;
   try {
@@ -28,7 +31,10 @@ export function storeHold(data: string, time: number): void {
   }
 }
 
-/** Rejects with BackupError `behind`. That of `comparison` is preferred, because it names the point to roll forward to. */
+/**
+ * Always rejects with BackupError `behind`. If `comparison` fails with that code too, its error is used,
+ * because it names the point to roll forward to.
+ */
 export async function refuseHeld(comparison: Promise<unknown> | undefined): Promise<never> {
   await Promise.race([comparison, delay(REPOSITORY_MS, undefined, { ref: false })]).catch(
     (error: unknown) => {

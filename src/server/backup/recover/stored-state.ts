@@ -27,13 +27,15 @@ export interface StoredState extends StoredHistory {
   readonly restore: RestoreRecord | undefined;
 }
 
-/** A node's statement at the gate. A writer of the database can forge one, but only hold the server with it. */
+/** A node's report at the gate. It has no MAC, because a forged one can do no more than hold the server. */
 export interface Report {
   readonly node: string;
   readonly history: History | null;
-  /** Whether it was made since the database's server started. */
+  /** Whether it was made since PostgreSQL last started. */
   readonly isCurrent: boolean;
-  /** Whether the node ran before the gate closed, and finds everything that it has seen. */
+  /**
+   * Whether the node was running before the gate closed, and the database still has everything that it saw.
+   */
   readonly isConfirming: boolean;
   /** See `Testimony.wasServing`. */
   readonly wasServing: boolean;
@@ -77,7 +79,7 @@ export async function readStoredState(
   };
 }
 
-/** Returns the nodes that were alive at `time`, by default that of the newest heartbeat. */
+/** Returns the nodes that were alive at `time`. The default is the time of the newest heartbeat. */
 export async function readLiveNodes(
   inside: InsideGate,
   time?: number,
@@ -94,7 +96,10 @@ export const readReports = (inside: InsideGate): Promise<Report[]> =>
      FROM lockholm.report LIMIT 1000`,
   );
 
-/** Compares the history of each report with the database, or only those of nodes that were serving. */
+/**
+ * Returns what the database has lost according to each report. With `ofServing`, only the reports of nodes
+ * that were serving count.
+ */
 export async function reportedLosses(state: StoredState, ofServing = false): Promise<readonly Loss[]> {
   const reports = (await readReports(state.inside)).filter(({ wasServing }) => wasServing || !ofServing);
   const histories = reports.flatMap(({ history }) => history ?? []);

@@ -16,10 +16,13 @@ export interface RepositoryPlace {
 export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
   new CallProcess(programFile('server/backup/repository/main'), { path, bucket });
 
-/** A copy is left out, because it only adds content that never changes. */
+/** The calls that need a confirmation. `copy` needs none, because it only adds content that never changes. */
 const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
 
-/** Returns an access whose calls reject once `signal` aborts. `confirm` precedes each change, and can reject it. */
+/**
+ * Returns access to the repository. Its calls reject once `signal` aborts. `confirm` runs before each call in
+ * `CONFIRMED`, and prevents that call by rejecting.
+ */
 export function accessThrough(
   child: CallProcess,
   signal: AbortSignal,

@@ -20,7 +20,10 @@ const LENGTHS_SIZE = 8;
 const MAX_SIZE = 64 * 1024 * 1024;
 const NO_BODY = Buffer.alloc(0);
 
-/** What an engine needs to authenticate an archive. `hash`, of the summary, and `mac` are hexadecimal. */
+/**
+ * What an engine needs to authenticate an archive. `hash` is the summary's hash. It and `mac` are in
+ * hexadecimal.
+ */
 export interface ArchiveProof {
   readonly name: string;
   readonly hash: string;
@@ -31,7 +34,10 @@ export interface Archive<Summary = unknown> extends ArchiveProof {
   readonly summary: Summary & { readonly records: { readonly size: number; readonly sha256: string } };
 }
 
-/** Returns a proof in the form of a row. No table has this name, so no row has the same MAC. */
+/**
+ * Returns a proof in the form of a row, so that an engine can authenticate it. No table has this name, so its
+ * MAC cannot be reused for a real row.
+ */
 export const proofRow = (proof: ArchiveProof): Row => ({
   table: 'backup-archive',
   id: proof.name,
@@ -80,7 +86,10 @@ export class ArchiveWriter {
     return archive;
   }
 
-  /** Like `publish`, but keeps an archive that has the name already. Returns whether the name now has these records. */
+  /**
+   * Like `publish`, but if the name is taken, keeps the existing archive. Returns whether the archive with
+   * that name has the same records as this one.
+   */
   async publishUnlessTaken(authenticator: Pick<RowAuthenticator, 'authenticate'>): Promise<boolean> {
     const { archive, isNew } = await this.#finish({}, authenticator);
     return (
@@ -132,7 +141,10 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
 
-/** Returns undefined unless the point is encrypted for another seal. Such a point has an empty MAC, and names no files. */
+/**
+ * Returns the outline of a point that is encrypted for another seal, and undefined for any other point. The
+ * result has an empty MAC, and names no files.
+ */
 export async function openOutline(repository: Repository, name: string): Promise<Archive<Point> | undefined> {
   const found = await repository.outline(name);
   if (found === undefined) return undefined;

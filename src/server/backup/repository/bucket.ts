@@ -48,7 +48,7 @@ export async function listKeys(client: BucketClient, folder: string): Promise<st
   return keys.sort();
 }
 
-/** One object, with the part of it that was read last. */
+/** One object in the bucket. It caches the part that was read last. */
 class StoredFile {
   readonly layout: Layout;
   readonly #client: BucketClient;
@@ -160,7 +160,7 @@ export function bucketRepository(
     return `${copies}/0${encrypted.toString('hex', 0, 1)[0]}/${encrypted.toString('base64url')}`;
   }
 
-  /** Always asks the store, because callers find out in this way whether a file is still there. */
+  /** Bypasses the cache, because callers use this to check whether a file still exists. */
   async function open(name: string): Promise<StoredFile | undefined> {
     const key = keyOf(name);
     files.delete(name);
@@ -220,7 +220,7 @@ export function bucketRepository(
       isChecked = true;
     },
     async removeEarlierCopies() {
-      // Generations begin at 1, so this spares most servers a listing.
+      // The first generation has no earlier copies, so most servers can skip the listing.
       if (cipher.generation === 1) return;
       for await (const { key } of client.list('files/')) {
         if (!(generationOfCopy(key) < cipher.generation)) continue;

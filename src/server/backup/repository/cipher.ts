@@ -32,7 +32,10 @@ function nonceOf(index: number, isLast: boolean): Buffer {
   return nonce;
 }
 
-/** Where the parts of an object are. It follows from the object's size, which the flag of the last chunk authenticates. */
+/**
+ * The offsets of an object's parts, computed from its size. A wrong size is detected, because the last chunk
+ * is authenticated as being the last.
+ */
 export class Layout {
   readonly chunks: number;
   /** The size of the file. */
@@ -103,7 +106,7 @@ export class RepositoryCipher {
     return gcmOpen(key, FIXED_NONCE, NONE, encrypted.subarray(IV_SIZE))?.toString();
   }
 
-  /** Yields an object. `outline` is called after the file has ended. */
+  /** Yields the encrypted object. `outline` is called after the whole file has been read. */
   async *encrypt(
     objectKey: string,
     file: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

@@ -17,16 +17,19 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }
 
-/** A row has these checksums of its content. */
+/** The checksums that a row stores for its content. */
 export type Checksums = Pick<FileRef, 'gmac' | 'sha256'>;
 
-/** A local file, or the content itself. With null, only an existing copy will do. */
+/** A local file, or the content itself. Pass null to only check whether a copy exists. */
 export type CopySource = (Checksums & { readonly path: string }) | Uint8Array | null;
 
 /** Returns COPY_CHUNK bytes at an offset, fewer at the end, or undefined if the content is lost. */
 export type ReadChunk = (at: number) => Promise<Buffer | undefined>;
 
-/** Reports the content as lost at its last chunk, if it does not match. It MUST be read once, in order. */
+/**
+ * Wraps `read`, so that it returns undefined instead of the last chunk if the checksum does not match. The
+ * chunks MUST be read once, in order.
+ */
 export function checked(read: ReadChunk, { gmac, sha256 }: Checksums): ReadChunk {
   if (gmac === undefined && sha256 === undefined) return read;
   const digest = gmac === undefined ? createHash('sha256') : new Gmac(gmac);
@@ -72,7 +75,7 @@ export async function writeCopy(
   }
 }
 
-/** Yields the files that hold a copy: the one of that name, then its aliases. */
+/** Yields the files that contain a copy: first the one with its own name, then its aliases (removals.ts). */
 export async function* storedCopies(repository: Repository, copy: string) {
   async function* names(): AsyncGenerator<string> {
     yield copy;

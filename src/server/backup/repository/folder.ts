@@ -32,8 +32,9 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
 
 /**
- * An I/O error says nothing about what is stored, and the file may be readable again once its disk is. Callers skip a
- * damaged file, so a disk that drops out would otherwise make a restore lose content, and pruning remove a snapshot.
+ * Reports an I/O error as `unavailable`, not `damaged`, because the file may be readable once its disk is
+ * back. Callers skip damaged files. If a disk that drops out counted as damage, a restore would lose content,
+ * and pruning could remove a snapshot.
  */
 const explainReadError =
   (name: string) =>
@@ -55,7 +56,7 @@ export function folderRepository(root: string): WritableRepository {
   /** Folders are created on demand, because copying tools drop empty ones. */
   async function ensureFolder(folder: string): Promise<void> {
     if (folder === '.' || (await stat(pathOf(folder)).catch(ignoreMissing))) return;
-    // An empty mount point must stay empty.
+    // Fail if the repository is not mounted, instead of writing into the empty mount point.
     await stat(pathOf(IDENTITY_FILE));
     await ensureFolder(dirname(folder));
     await mkdir(pathOf(folder), { mode: 0o700 }).catch(ignoreExisting);
@@ -115,8 +116,8 @@ export async function readUpTo(file: FileHandle, at: number, size: number): Prom
 }
 
 /**
- * Creates an empty repository in a new or empty folder. Root can name the `owner` who gets it, and otherwise leaves it
- * to the folder's owner. Rejects with BackupError `target`.
+ * Creates an empty repository in a new or empty folder. It belongs to `owner`, which only root can pass, or
+ * else to the folder's owner. Rejects with BackupError `target`.
  */
 export async function initRepository(
   root: string,

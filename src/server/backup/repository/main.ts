@@ -1,4 +1,4 @@
-/** The process through which a server reaches a repository, so that a hung mount blocks none of its own threads. */
+/** The process through which a server reaches a repository. A hung mount then blocks only this process. */
 
 import {
   authoritiesFile,
@@ -29,7 +29,8 @@ serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
   const copies = new TaskQueue();
   return {
     ...repository,
-    // Two points can name the same file. The second must not count on a copy that is not durable yet.
+    // Two points can name the same file. Queue their copies, so that the second does not rely on a copy that
+    // is not durable yet.
     copy: (name, source) => copies.run(() => writeCopy(repository, name, source, progress), name),
   };
 });

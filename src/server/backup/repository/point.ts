@@ -19,7 +19,7 @@ export interface JournalExtent {
 /** The summary of a point or a snapshot. */
 export interface Point {
   readonly number: number;
-  /** Unique for the instant. A point and its snapshot share it. */
+  /** Identifies the instant at which the data was read. A point and its snapshot have the same id. */
   readonly id: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
@@ -42,7 +42,10 @@ export interface Point {
   readonly position: string;
   /** The generation of the seal that opens it. It is absent before the first rotation. */
   readonly seal?: number;
-  /** Lets a server of an earlier generation, which cannot verify this point, detect that it was replaced. */
+  /**
+   * A server with an earlier generation of the seal cannot verify this point. These proofs let it detect that
+   * it was replaced.
+   */
   readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
   readonly journal: JournalExtent;
@@ -55,7 +58,10 @@ export interface Point {
   readonly content: string | null;
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
-  /** The server was handed over and left nothing behind. It serves again only after it has written another point. */
+  /**
+   * Set on the last point of a hand-over, if it lacks nothing. The server must write another point before it
+   * serves again.
+   */
   readonly isFinal?: true;
 }
 
@@ -71,7 +77,10 @@ export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<s
 /** Before schema 11, the `outbox` records of a point could also name events that its journal has. */
 export const mayRepeatEvents = ({ schema }: Point): boolean => schema < 11;
 
-/** The part of a point that is readable without the seal: enough to continue after it, and nothing that names anything. */
+/**
+ * The part of a point that is readable without the seal. It is enough to write the next point, and has no
+ * names of accounts, keys or objects.
+ */
 export type Outline = Pick<
   Point,
   'number' | 'time' | 'previous' | 'timeline' | 'position' | 'journal' | 'rotations'
@@ -115,7 +124,7 @@ export const needsOtherSeal = (
 export interface ContentSummary {
   /** The number of files and ranges that the server no longer had, or that were damaged. */
   readonly lost: number;
-  /** The rows of the first few of those. */
+  /** The rows that name the first few of them. */
   readonly lostRows?: readonly string[];
 }
 
@@ -136,7 +145,7 @@ export const rowOfRecord = (
   content: Buffer,
 ): Row => ({ table, id, version, content, mac: Buffer.from(mac, 'base64') });
 
-/** Holes of a compacted file read as zeros, and ciphertext does not. */
+/** Whether bytes were read from a hole in a compacted file. Holes read as zeros, and ciphertext does not. */
 export const isHole = (bytes: Buffer): boolean => bytes.length > 0 && bytes.every((byte) => byte === 0);
 
 export const staleClusterText = ({ clusterId, problem }: Omit<StaleCluster, 'account'>): string =>

@@ -1,9 +1,14 @@
 /**
- * Every removal from a repository. A leader can freeze just before one, and make it at any later time, so:
+ * Every removal from a repository goes through this file. A leader can freeze just before a removal, and
+ * carry it out much later, when another leader has taken over. That must never destroy a file that the new
+ * leader relies on. So all writers follow one rule:
  *
  * **A name that a writer may have decided to remove is never needed again.**
  *
- * Writers get no other way to remove a file. Each method here states why its names meet that rule.
+ * Most names are unique, and so meet the rule anyway. The name of a copy is not: the same block can be
+ * written again. So a writer first stores a list of the copies that it is about to remove, and deletes the
+ * list afterwards. A later writer that finds such a list retires those names for good, and uses aliases
+ * instead.
  */
 
 import { hash, randomUUID } from 'node:crypto';
@@ -29,22 +34,28 @@ export interface UnguardedAccess extends WritableRepository {
 }
 
 export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
-  /** See `writeCopy`. It neither uses nor writes a name that an unfinished removal has listed. */
+  /** See `writeCopy`. If an unfinished removal has listed the name, it uses an alias instead. */
   copy(name: string, source: CopySource | ReadChunk): Promise<boolean>;
-  /** Each upload has a random name. */
+  /** Removes unfinished uploads. Their names are random, so none is needed again. */
   removeUploads(): Promise<void>;
-  /** Point `number` MUST exist, so that every later writer writes a later end. */
+  /** Removes earlier end markers. Point `number` MUST exist, so that later writers use higher numbers. */
   removeEndsBefore(number: number): Promise<void>;
-  /** The start of `kept` MUST exist. Readers then ignore these files, and writers use later numbers. */
+  /**
+   * Removes earlier points. The start marker of `kept` MUST exist, so that readers ignore them already, and
+   * writers use higher numbers.
+   */
   removePointsBefore(kept: Point): Promise<void>;
-  /** The name of a copy can be needed again, as when a block returns. So it is first listed for later writers. */
+  /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
   /** Makes the next copy read the lists of unfinished removals again. It MUST NOT overlap with `removeCopies`. */
   rereadRemovals(): void;
 }
 
 interface RemovalChecks {
-  /** MUST reject if another writer has added a point. A promoted server has another database, so no term shows that. */
+  /**
+   * MUST reject if another writer has added a point. Confirming the leader's term is not enough, because a
+   * promoted server has another database.
+   */
   readonly requireSoleWriter: () => Promise<void>;
   readonly isNeeded?: (name: string) => boolean;
 }
@@ -55,11 +66,17 @@ const NAMES_PER_LIST = 1000;
 /** Each interrupted pruning adds one list. This bounds the memory that a hostile repository can take. */
 const MAX_RETIRED = 4000;
 
-/** A million of these fit in memory. A collision of names only keeps a file for longer, or gives it an alias. */
+/**
+ * Returns a short hash of a name, so that a million fit in memory. A collision is harmless: a file is only
+ * kept for longer, or gets an alias.
+ */
 export const fingerprintOf = (data: string | Buffer): number =>
   hash('sha256', data, 'buffer').readUIntBE(0, FINGERPRINT_SIZE);
 
-/** On several nodes, `access.remove` MUST confirm the term. A successor then sees each list that precedes a removal. */
+/**
+ * Wraps the access, so that it removes files only by the rule above. On several nodes, `access.remove` MUST
+ * confirm the term. That ensures that a list was stored before any successor began.
+ */
 export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   const { remove, ...rest } = access;
   let loading: ReturnType<typeof loadRetired> | undefined;
@@ -75,11 +92,12 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     const listed = names.map(fingerprintOf).filter((each) => !fingerprints.has(each));
     const list = `${REMOVING}/${randomUUID()}`;
     if (listed.length > 0) await access.copy(list, encodeList(listed));
-    // A successor that has begun before this would not know the list.
+    // Check again, because a successor that started before the list was stored has not read it.
     await requireSoleWriter();
     for (const name of names) {
       if (isNeeded?.(name)) continue;
-      // A removal that has failed may still take effect, so its list is then treated like that of a former leader.
+      // A failed removal may still take effect. Reloading the lists retires this one, as if a former leader
+      // had left it.
       const removal = remove(name).catch(reload);
       running.add(removal);
       await removal.finally(() => running.delete(removal));
@@ -93,9 +111,11 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     const isUsable = (each: string): boolean => !fingerprints.has(fingerprintOf(each));
     if (isUsable(name)) return name;
     const aliases = ids.map((id) => aliasName(name, id)).filter(isUsable);
-    // A later list can sort first, and must not cause another copy: the server may no longer have the content.
+    // Prefer an alias that exists. A new list can sort first, and copying again may be impossible, because
+    // the server may no longer have the content.
     for (const alias of aliases) if ((await access.size(alias)) !== undefined) return alias;
-    // No list has the alias of the newest one.
+    // The alias for the newest list cannot be in any list, so one is always usable unless the lists are
+    // damaged.
     if (aliases[0] === undefined) throw damagedFile(RETIRED);
     return aliases[0];
   }
@@ -115,14 +135,14 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     },
     async removePointsBefore({ number, id, clusters }) {
       const kept = [pointName(number), startName(number), ...clusters.map(({ copy }) => copy)];
-      // Failed attempts with the same number are older than the snapshot.
+      // Files with the same number but another id come from failed attempts before the snapshot.
       const isKept = (name: string) =>
         pointNumberOf(name) > number || name.includes(id) || kept.includes(name);
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'start'])
         for (const name of await listNumbered(access, folder)) if (!isKept(name)) await remove(name);
     },
     async removeCopies(names, checks) {
-      // The names may be those of a successor's new copies, which no list should have.
+      // Check before listing anything, because the names could belong to a successor's new copies.
       await checks.requireSoleWriter();
       for (let at = 0; at < names.length; at += NAMES_PER_LIST)
         await removeListed(names.slice(at, at + NAMES_PER_LIST), checks);
@@ -133,7 +153,10 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   };
 }
 
-/** Keeps the lists of unfinished removals for ever, under names that their writers do not remove. Returns all such lists. */
+/**
+ * Moves the lists of unfinished removals to `retired/`, where their writers will not delete them. Returns the
+ * ids and the fingerprints of all retired lists.
+ */
 async function loadRetired(access: UnguardedAccess) {
   const known = await listIds(access, RETIRED);
   for (const id of await listIds(access, REMOVING)) {
@@ -155,7 +178,10 @@ function encodeList(fingerprints: readonly number[]): Buffer {
   return bytes;
 }
 
-/** A missing list was finished. In a bucket, that of an earlier seal is unreadable, and names only that seal's copies. */
+/**
+ * Returns nothing for a missing list, because its removal has finished. In a bucket, a list of an earlier
+ * seal cannot be read. It is skipped too, because it names only copies of that seal.
+ */
 async function readList(access: UnguardedAccess, name: string): Promise<readonly number[]> {
   let bytes: Buffer = Buffer.alloc(0);
   const isWhole = await readCopy(access, name, (chunk) => {

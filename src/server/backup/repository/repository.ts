@@ -25,7 +25,7 @@ export interface Repository {
 export interface WritableRepository extends Repository {
   /** Ignores a missing file. Writers reach it only through removals.ts. */
   remove(name: string): Promise<void>;
-  /** Rejects unless the repository is in place and takes a write. */
+  /** Rejects unless the repository exists and accepts a write. */
   probe(): Promise<void>;
   /** Removes the copies that only an earlier seal can open. No later writer has that seal. */
   removeEarlierCopies(): Promise<void>;
@@ -55,7 +55,10 @@ export const endName = (number: number): string => `end/${digits(number)}`;
 export const pointName = (number: number): string => `points/${digits(number)}`;
 export const startName = (number: number): string => `start/${digits(number)}`;
 
-/** Other files of a point also have a unique id in their names, because a failed attempt may leave some behind. */
+/**
+ * Returns the name of a file that belongs to a point. It includes a unique id, because a failed attempt may
+ * have left files with the same number.
+ */
 export const numberedName = (folder: string, number: number, id: string): string =>
   `${folder}/${digits(number)}-${id}`;
 
@@ -74,14 +77,17 @@ export const listNumbered = async (repository: Listing, folder: string): Promise
 
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** Lists the UUIDs that name a folder's files. Like all lists for removal it checks them, because a folder may be a symbolic link. */
+/**
+ * Lists the files of a folder whose names are UUIDs. The folder could be a symbolic link to other data, so
+ * every listing that leads to removals checks the form of the names.
+ */
 export const listIds = async (repository: Listing, folder: string): Promise<readonly string[]> =>
   (await repository.list(folder)).map((name) => basename(name)).filter((id) => UUID.test(id));
 
 /** The folder with the lists of removals that may still take effect. */
 export const RETIRED = 'retired';
 
-/** Returns the name that a copy takes if such a list has its own. */
+/** Returns the name under which a copy is stored if its own name is in a retired list. */
 export const aliasName = (name: string, list: string): string => `${name}~${list}`;
 export const withoutAlias = (name: string): string =>
   name.at(-37) === '~' && UUID.test(name.slice(-36)) ? name.slice(0, -37) : name;

@@ -1,8 +1,10 @@
 /**
- * Decides when a front begins to act outside its data folder. Most do so as soon as their services have started. A server
- * that was restored from a backup is a drill until it is promoted, and one that started on refused rows is held until its
- * next start. Until then it writes no backup, opens no host, runs no background work and removes no content, so the
- * services hand their work to this class instead of starting it.
+ * Decides when a front begins to act outside its data folder: to write backups, open hosts, run background
+ * work and remove content.
+ *
+ * Normally that is as soon as its services have started. But a restored server is only a drill until it is
+ * promoted, and must not disturb the real one. And a server that started on refused rows is held until its
+ * next start. So services do not start such work themselves. They register it with this class.
  */
 
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
@@ -20,8 +22,8 @@ interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
   readonly suspension: Suspension;
 }
 
-/** The parts that become active before the work of the services. */
-interface Outside {
+/** The parts that reach outside the data folder. They are started before the work of the services. */
+interface ExternalParts {
   readonly backup: Pick<Backup, 'start' | 'mayRemove' | 'isCompared'>;
   openHosts(): void;
 }
@@ -30,7 +32,7 @@ export class Activation {
   readonly #parts: ActivationParts;
   readonly #work: (() => void)[] = [];
   /** Removals wait for the backup to start, because the last run may have left content to copy. */
-  readonly #backup = Promise.withResolvers<Outside['backup'] | undefined>();
+  readonly #backup = Promise.withResolvers<ExternalParts['backup'] | undefined>();
   #isActive = false;
 
   constructor(parts: ActivationParts) {
@@ -56,21 +58,21 @@ export class Activation {
   };
 
   /** Activates the front now, or when it is promoted. `isNode` says that other nodes use the database. */
-  async begin(outside: Outside, isNode: boolean): Promise<void> {
+  async begin(external: ExternalParts, isNode: boolean): Promise<void> {
     const { rows, suspension, freshRows, log } = this.#parts;
-    for (const table of [accountTable, restoreTable]) rows.watch(table, () => this.#followRestore(outside));
-    // The feed may have named such a change while the services started.
+    for (const table of [accountTable, restoreTable]) rows.watch(table, () => this.#followRestore(external));
+    // Another node may have promoted the server or resumed an account while the services started.
     if (isNode) await suspension.load();
     if (suspension.isDrill())
       log.warn(
         `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
       );
-    else await this.activate(outside);
-    if (freshRows.mode !== 'held') this.#backup.resolve(outside.backup);
+    else await this.activate(external);
+    if (freshRows.mode !== 'held') this.#backup.resolve(external.backup);
   }
 
   /** It may be called repeatedly. Rejects with BackupError if the server is behind its repository. */
-  async activate({ backup, openHosts }: Outside): Promise<void> {
+  async activate({ backup, openHosts }: ExternalParts): Promise<void> {
     if (this.#parts.freshRows.mode === 'held') return;
     await backup.start();
     if (this.#isActive) return;
@@ -79,17 +81,20 @@ export class Activation {
     for (const work of this.#work) work();
   }
 
-  /** Refuses all removals unless `begin` has allowed them. Those that wait must end before their services can close. */
+  /** Refuses the removals that are still waiting for `begin`. Otherwise their services could not close. */
   [Symbol.dispose](): void {
     this.#backup.resolve(undefined);
   }
 
-  /** Only a restore suspends accounts. Another node may then promote the server, or resume an account. */
-  async #followRestore(outside: Outside): Promise<void> {
+  /**
+   * Reloads the suspensions after a restore, because another node may have promoted the server or resumed an
+   * account.
+   */
+  async #followRestore(external: ExternalParts): Promise<void> {
     const { suspension, log } = this.#parts;
     if (!suspension.isDrill() && !suspension.isAnySuspended()) return;
     await suspension.load();
     if (!suspension.isDrill())
-      this.activate(outside).catch((error: unknown) => log.error('this node was not promoted', { error }));
+      this.activate(external).catch((error: unknown) => log.error('this node was not promoted', { error }));
   }
 }

@@ -42,7 +42,10 @@ export async function findWanted(
   }
 }
 
-/** Content never changes, so any archive that has it will do. Those of the restored point and before come first. */
+/**
+ * Copies the wanted content. Content never changes, so it can come from any archive. The archives up to the
+ * restored point are searched first.
+ */
 export async function restoreContent(
   repository: Repository,
   number: number,
@@ -65,7 +68,8 @@ export async function restoreContent(
     if (head[0] !== 'list') continue;
     const list = wanted.take(`list ${head[1]} ${head[2]}`);
     if (list === undefined) continue;
-    // The first start does not authenticate indexes, so a list must not reach into the journal.
+    // Content indexes are never authenticated during a restore. So a list may only name files in its own
+    // folder, or a forged one could overwrite the journal.
     if (head[3].some(({ path }) => path.split('/')[0] !== list.path.split('/')[0]))
       throw damagedFile(`the list of ${list.row}`);
     for (const ref of head[3]) want(wanted, ref, list.row);

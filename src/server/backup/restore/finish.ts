@@ -80,7 +80,10 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
   }
 }
 
-/** Removes the pending restore, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
+/**
+ * Removes the pending restore, and lets the other nodes start. The services MUST have started already,
+ * because that is when they claim the bucket.
+ */
 export async function endRestore({ id }: PendingRestore, data: string, database?: Queryable): Promise<void> {
   if (database !== undefined) await completeRestore(database, id);
   // All accounts are suspended by now.
@@ -89,7 +92,10 @@ export async function endRestore({ id }: PendingRestore, data: string, database?
   await syncFolder(data);
 }
 
-/** An account may have objected to a new recipient after the restored time. */
+/**
+ * Withdraws the announcements of new recipients. An account may have objected to one after the restored time,
+ * and that objection is lost.
+ */
 async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
   for await (const row of scanAll(rows, recipientTable, '')) {
     const { announced, ...kept } = recipientAt(row.value, time);
@@ -97,7 +103,10 @@ async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<
   }
 }
 
-/** A backup cannot contain the record of its own completion, nor of later backups. */
+/**
+ * Returns the changes that bring the backup records up to date. A backup cannot contain the record of its own
+ * completion, or any record of later backups.
+ */
 async function backupRecords(
   pendingRestore: PendingRestore,
   now: number,

@@ -1,4 +1,4 @@
-/** Describes the calls that a rollback undoes, in enough detail for the operator to repeat the revocations among them. */
+/** Describes the calls that a rollback undoes, so that the operator can repeat the revocations among them. */
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';

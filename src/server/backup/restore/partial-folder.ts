@@ -1,6 +1,7 @@
 /**
- * A restore fills a folder beside its target, and renames it when it is complete. A lock that ends with the process tells
- * a restore that is running from one that was killed, so that the same command can be run again.
+ * A restore fills a folder beside its target, and renames it when it is complete. It holds a lock that ends
+ * with its process. If the folder exists but is not locked, its restore was killed, and the same command can
+ * be run again.
  */
 
 import { rmSync } from 'node:fs';

@@ -16,7 +16,10 @@ export interface PendingRestore {
   readonly path: string;
   /** The time of the restored state, in milliseconds since the epoch. */
   readonly time: number;
-  /** The hash of the restored point; null after a rollback, when the server may have had later states. */
+  /**
+   * The hash of the restored point. It is null after a rollback, because the server may have had later
+   * states.
+   */
   readonly newestPoint: string | null;
   /** Set by `lockholm recover`, which also promotes the server. */
   readonly isRecovery?: true;
@@ -26,14 +29,19 @@ export interface PendingRestore {
   readonly store?: 'filled' | 'in-place' | 'kept';
   /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
-  /** The people who may request the promotion, if the server has custodians. They serve only as advice. */
+  /**
+   * The people who may request the promotion, if the server has custodians. They are used only in messages.
+   */
   readonly custodians?: readonly string[];
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
 }
 
-/** Whether `lockholm recover` has marked the server's own data. Nothing was copied unchecked then, so it needs no proofs. */
+/**
+ * Whether `lockholm recover` has marked the server's own data as restored. No unchecked data was copied in
+ * that case, so there are no proofs to verify.
+ */
 export const isInPlace = ({ store }: PendingRestore): boolean => store === 'in-place' || store === 'kept';
 
 export const isOfSingleServer = ({ store }: PendingRestore): boolean =>

@@ -31,7 +31,10 @@ export interface RestorePlan {
   readonly damage: readonly string[];
 }
 
-/** Finds the newest point up to the time `at` that an intact chain leads to. Rejects with BackupError if none does. */
+/**
+ * Finds the newest point, at or before `at`, that can be reached from an intact snapshot through intact
+ * points. Rejects with BackupError if there is none.
+ */
 export async function planRestore(
   repository: Repository,
   at = Number.POSITIVE_INFINITY,
@@ -55,7 +58,7 @@ export async function planRestore(
     if (chain === undefined && summary.time > at) continue;
     if (isOutline(point)) throw needsOtherSeal(point, damage);
     chain ??= { target: point, changes: [] };
-    // A damaged snapshot costs nothing if an earlier one leads to the same point.
+    // A damaged snapshot is not reported if an earlier one leads to the same point.
     const needsSnapshot = !summary.hasChanges || summary.number === first;
     if (needsSnapshot || snapshots.has(snapshotName(summary))) {
       const snapshot = await checkSnapshot(repository, summary).catch(

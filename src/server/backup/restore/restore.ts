@@ -86,9 +86,11 @@ export interface RestoreOptions {
   readonly at?: number | undefined;
   /** Rejects if damage hides the newest point, instead of restoring an earlier one. */
   readonly needsNewest?: boolean;
-  /** An unused prefix that takes the content of objects, instead of the data folder. */
+  /**
+   * An unused prefix of a bucket. If it is set, the content of objects goes there, not into the data folder.
+   */
   readonly objectBucket?: BucketSettings | undefined;
-  /** An empty database that takes the rows. The data folder is then that of the first node. */
+  /** An empty database for the rows. If it is set, `data` becomes the folder of the first node. */
   readonly database?: Database | undefined;
   /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
   readonly volumeData?: string | undefined;
@@ -106,10 +108,10 @@ export interface RestoreOptions {
   readonly progress?: (bytes: number) => void;
 }
 
-export interface Restored {
+export interface RestoreResult {
   readonly pendingRestore: PendingRestore;
   readonly losses: readonly string[];
-  /** The losses that are not damage, because the server had not backed them up yet. */
+  /** The losses that are not due to damage: the server had not backed up these clusters and disks yet. */
   readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
   /** See `Point.isFinal`. It is false if the repository has a later point. */
   readonly isFinal?: boolean;
@@ -124,8 +126,11 @@ const MAX_NAMED = 1000;
 const UNKNOWN_LOSSES =
   'the list of what the interrupted restore lacked: lockholm admin storage check names such objects';
 
-/** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
-export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
+/**
+ * Restores a backup. If it rejects, nothing was changed, because the folder is renamed only when it is
+ * complete.
+ */
+export async function restoreBackup(options: RestoreOptions): Promise<RestoreResult> {
   const { data, backup, database } = options;
   refuseEarlierBackup(backup);
   const found = await stat(data).catch(ignoreMissing);
@@ -167,7 +172,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   }
 }
 
-/** This replaces an empty folder, but fails for any other (rename(2)). */
+/** Renames the folder. rename(2) replaces an empty target, but fails if the target has any files. */
 async function renameDurably(partial: string, data: string): Promise<void> {
   await rename(partial, data);
   await syncFolder(dirname(data));
@@ -181,7 +186,7 @@ async function fill(
   folder: string,
   bucket: TargetBucket | undefined,
   volumes: TargetVolumes | undefined,
-): Promise<Restored> {
+): Promise<RestoreResult> {
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
   const restored = await restorePoint(options, files, wanted, bucket, volumes);
@@ -202,7 +207,7 @@ async function restorePoint(
   wanted: WantedContent,
   bucket?: TargetBucket,
   host?: TargetVolumes,
-): Promise<Restored> {
+): Promise<RestoreResult> {
   const { backup: path, at, tables, database, keepsBucketOf } = options;
   const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
@@ -227,7 +232,7 @@ async function restorePoint(
   await refuseEarlierFolder(files.folder, `the backup ${path}`);
   await options.checkSeal?.(readSealedPoint(files.folder, point));
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
-  // `restoreVolumes` reads the manifests of captures.
+  // Captures are left out, because `restoreVolumes` reads their manifests itself.
   await findWanted(
     wanted,
     files.folder,
@@ -345,7 +350,10 @@ async function applyPlan(
   await appendUnnumbered(files, target.summary, events);
 }
 
-/** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
+/**
+ * Writes a list of the calls that a rollback undoes, if the repository has all of them. Returns the archives
+ * that the list came from, so that the first start can authenticate them.
+ */
 async function saveLaterCalls(
   repository: Repository,
   target: Archive<Point>,

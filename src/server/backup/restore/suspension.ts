@@ -91,7 +91,11 @@ export class Suspension {
     };
   }
 
-  /** Other accounts can create access keys at will, and what they were granted may have been revoked. */
+  /**
+   * Rejects unless the caller's access key was created in the suspended account after the restore. A new key
+   * of another account is not enough: that account can create keys at will, and its access may have been
+   * revoked.
+   */
   async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
     const restore = this.#restore?.value;
     const key =

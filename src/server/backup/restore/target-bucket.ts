@@ -45,7 +45,10 @@ export class TargetBucket implements Disposable {
     this.#isClaimed = true;
   }
 
-  /** Empties the prefix if a restore into `folder` has claimed it and was killed. No server has used such a prefix. */
+  /**
+   * Empties the prefix if a killed restore into `folder` had claimed it. That is safe, because no server has
+   * used it yet.
+   */
   async discardInterrupted(folder: string): Promise<void> {
     const claimed = await readFile(join(folder, RESTORED_MARKER)).catch(ignoreMissing);
     if (claimed === undefined) return;
@@ -53,7 +56,7 @@ export class TargetBucket implements Disposable {
     if (marker !== undefined && claimed.equals(marker)) await this.#empty();
   }
 
-  /** The marker goes last. */
+  /** Removes the marker last, so that an interrupted attempt can be retried. */
   async #empty(): Promise<void> {
     const { client } = this.#bucket;
     for await (const { key } of client.list('content/')) await client.remove(key);
@@ -66,7 +69,10 @@ export class TargetBucket implements Disposable {
     return this.#start(sink.write(bytes).then(() => sink.finish()));
   }
 
-  /** Starts to store the copy `name`, and calls `stored` unless that is missing or damaged. */
+  /**
+   * Starts to store the copy `name`, and calls `stored` when that is done. A missing or damaged copy is
+   * skipped.
+   */
   copy(generation: string, repository: Repository, name: string, stored: () => void): Promise<void> {
     const sink = this.#bucket.sinkFor(generation);
     const copying = readCopy(repository, name, (chunk) => sink.write(chunk)).then(
@@ -110,7 +116,10 @@ export class TargetBucket implements Disposable {
   }
 }
 
-/** Returns the rows by which a single server owns its prefix. No backup has them. The server verifies their MACs. */
+/**
+ * Returns the rows that prove that a single server owns its prefix. They are in no backup. The server
+ * verifies their MACs later.
+ */
 export function readClaim(data: string): readonly Row[] {
   using database = openReadOnly(storePath(data), true);
   const select = database.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');

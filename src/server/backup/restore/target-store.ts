@@ -1,6 +1,7 @@
 /**
- * Restores into PostgreSQL. The command loads the rows. The journal needs the seal, and must not be taken on trust from
- * the database, so it waits in a folder with the pending restore until the first node starts there.
+ * Restores into PostgreSQL, in two steps. The command loads the rows. It cannot load the journal, because
+ * that needs the seal, and the database is not trusted to keep an unauthenticated journal. So the journal
+ * stays in a data folder, and the first node that starts there imports it.
  */
 
 import { rm } from 'node:fs/promises';
@@ -63,7 +64,10 @@ async function removeRows(folder: string): Promise<void> {
   for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
 }
 
-/** If a restore was killed after `moveRows` had committed, completes its folder and returns it. */
+/**
+ * If a restore was killed after `moveRows` had committed, cleans up its folder and returns the pending
+ * restore.
+ */
 export async function findLoadedRestore(
   folder: string,
   database: Database,

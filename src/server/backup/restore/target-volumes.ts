@@ -13,7 +13,7 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
   ((await readdir(folder).catch(ignoreMissing)) ?? []).filter((name) => name !== 'lost+found');
 
 export class TargetVolumes {
-  /** The id is new, so that neither the restored nodes nor the earlier ones accept the other's host. */
+  /** The host gets a new id, so that the restored nodes and the earlier ones refuse each other's hosts. */
   readonly id = randomUUID();
   readonly folder: string;
 
@@ -39,7 +39,7 @@ export class TargetVolumes {
     return new TargetVolumes(path);
   }
 
-  /** Nodes refuse the host until it has its id. */
+  /** Writes the host's id. Until then nodes refuse the host, so they never use a half-filled one. */
   finish(): Promise<void> {
     return replaceFileDurably(hostIdPath(this.folder), `${this.id}\n`, 0o600);
   }

@@ -1,9 +1,12 @@
 /**
  * Completes the backup when the server stops, and reports whether that succeeded.
  *
- * Clients of a single server have nowhere else to go, so it copies what it can while it still serves them. Only the rest
- * is copied after the listeners, volumes and local HSMs have closed. Of several nodes, the leader copies what is pending, but the
- * others and the volume host continue to serve. Only a hand-over covers those.
+ * A single server's clients have no other node to use, so their downtime should be short. The server
+ * therefore copies as much as it can while it still serves them. It copies the rest after the listeners,
+ * volumes and local HSMs have closed.
+ *
+ * On several nodes, a stopping leader copies what is pending, but the other nodes and the volume host keep
+ * serving. Only a hand-over ends their writes too.
  */
 
 import { messageOf } from '../../../base/errors.ts';
@@ -19,7 +22,7 @@ import type { HandOver } from './hand-over.ts';
 export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
   readonly handOver: HandOver;
   readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
-  /** The host of the HSMs on this machine. No backup has those on other machines. */
+  /** The host of the HSMs on this machine. HSMs on other machines are not paused. */
   readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
   /** See `Backup.writer`. */
   readonly writer: () => BackupWriter | undefined;
@@ -31,7 +34,10 @@ export class CleanStop {
   /** Why the backup is incomplete. It is known after `finish`. */
   problem: string | undefined;
   readonly #parts: DrainingParts & { readonly isNode: boolean };
-  /** Undefined unless the server stops. A front also closes after a failed start, or for a rotation of the seal. */
+  /**
+   * The time that is left for `finish`. It is undefined unless the server is stopping: a front also closes
+   * after a failed start, and for a rotation of the seal.
+   */
   #leftMs: number | undefined;
 
   constructor(parts: DrainingParts & { readonly isNode: boolean }) {
@@ -50,7 +56,7 @@ export class CleanStop {
     this.#leftMs = Math.max(0, Math.round(limitMs - (performance.now() - began)));
   }
 
-  /** Call it when no call or job can run any more, and the backup still does. It never rejects. */
+  /** Call it after all calls and jobs have ended, but before the backup stops. It never rejects. */
   async finish(): Promise<void> {
     const { isNode, log } = this.#parts;
     if (this.#leftMs === undefined) return;
@@ -64,7 +70,8 @@ export class CleanStop {
         );
       const { point, lost } = await writer.drain(signal);
       this.problem = lost;
-      // Only its tenant can unlock a cluster, so this must not make every stop fail. A restore names it too.
+      // Only warn about these. The operator cannot unlock a tenant's cluster, so an error would make every
+      // stop fail. A restore reports them too.
       for (const cluster of point.staleClusters)
         log.warn('the backup is incomplete', { loss: staleClusterText(cluster) });
     }).catch((error: unknown) => {

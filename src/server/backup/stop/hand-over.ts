@@ -1,14 +1,19 @@
 /**
- * A hand-over ends the service of all nodes at a point that lacks nothing, so that another server can continue from it.
- * The state is one row, which no backup has. So it outlasts restarts with any settings, but does not reach the successor.
+ * A hand-over stops all nodes from serving, and writes a last point that lacks nothing. Another server can
+ * then continue from that point without losing a change.
  *
- * - `draining`: each node refuses calls, also those that have already run, and then adds its name to the row. When all
- *   have, the leader disconnects the clients of volumes and local HSMs, and completes the backup.
+ * The state is one row, which is in no backup. It therefore survives restarts with any settings, but the
+ * successor does not inherit it. The stages are:
+ *
+ * - `draining`: each node refuses calls, even those that have run but are not answered yet, and adds its name
+ *   to the row. When all have done so, the leader disconnects the clients of volumes and local HSMs, and
+ *   completes the backup.
  * - `failed`: draining has failed or was cancelled, and the server serves again. No last point was written.
  * - `closing`: the leader writes the last point.
  * - `done`: the repository is no longer written.
- * - `resuming`: the leader writes another point, and then deletes the row. After that point, a copy that was restored from
- *   the last one cannot be promoted. If one was promoted before, the point fails, and this server stops.
+ * - `resuming`: the leader writes another point, and then deletes the row. From then on, a copy that was
+ *   restored from the last point cannot be promoted. If one was promoted already, the new point fails, and
+ *   this server stops.
  *
  * This file has the state that calls depend on. run-hand-overs.ts does the work.
  */
@@ -20,7 +25,7 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { FrontRows, Stored } from '../../platform/database/rows-contract.ts';
 import { HAND_OVER_ROW, type HandOverRecord, handOverTable } from '../nodes/records.ts';
 
-/** The events of these calls reach no backup, so they must neither change nor reveal anything of a tenant. */
+/** The events of these calls are in no backup, so the calls must not change or reveal any tenant's data. */
 const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 'CancelHandOver'];
 
 export class HandOver {
@@ -70,7 +75,9 @@ export class HandOver {
     );
   }
 
-  /** A single server has no change feed, so each commit of the row MUST be followed by this. */
+  /**
+   * Reloads the row. A single server has no change feed, so it MUST call this after each commit of the row.
+   */
   readonly load = coalesceRuns(async () => {
     this.#record = (await this.read())?.value;
     for (const listener of this.#listeners) listener();
@@ -86,7 +93,7 @@ export class HandOver {
     return (await this.#rows.getTogether([[handOverTable, HAND_OVER_ROW]]))[0];
   }
 
-  /** Changes or deletes the row, unless it has left the hand-over and the stage of `seen`. */
+  /** Changes or deletes the row. Does nothing if the row now has another stage or hand-over than `seen`. */
   async update(
     seen: HandOverRecord,
     change: (current: HandOverRecord) => Partial<HandOverRecord> | 'delete',

@@ -64,7 +64,10 @@ function hostPauser({ handOver, attachments, localHsms }: HandOverParts): () => 
   };
 }
 
-/** Does the work of every node. A node refuses calls from the moment that it has loaded the row. */
+/**
+ * Runs on every node: pauses its hosts, and adds its name to the row. It has refused calls since it loaded
+ * the row.
+ */
 async function follow({ handOver, node }: HandOverParts, applyToHosts: () => Promise<unknown>) {
   const { record } = handOver;
   await applyToHosts();
@@ -106,17 +109,18 @@ async function drain(parts: HandOverParts, record: HandOverRecord, writer: Backu
   if (serving.size > 0) throw new Error(`the time ran out while waiting for ${[...serving].join(', ')}`);
 
   await attachments.disconnect();
-  // A job that is still running may complete one of these after the volumes were captured, so they are listed before that.
+  // List the pending disks before capturing. Otherwise a job could complete one after the capture, and it
+  // would be neither in the backup nor reported.
   const losses = (await listDisks(rows))
     .filter(({ isPending }) => isPending)
     .map(({ id }) => `${id} is still being created, so it is not in the backup`);
-  const givenUp = new AbortController();
+  const cancellation = new AbortController();
   const stopReporting = repeat(PROGRESS_MS, () => {
     const isCancelled = handOver.record?.deadline !== record.deadline || !handOver.isPaused;
-    if (isCancelled || term.aborted || clock.now() > record.deadline) givenUp.abort();
+    if (isCancelled || term.aborted || clock.now() > record.deadline) cancellation.abort();
     else handOver.update(record, () => ({ detail: writer.progress })).catch(() => undefined);
   });
-  const { lost } = await writer.drain(givenUp.signal).finally(stopReporting);
+  const { lost } = await writer.drain(cancellation.signal).finally(stopReporting);
   if (lost !== undefined) losses.push(lost);
   await handOver.update(record, () => ({ stage: 'closing', losses, detail: 'writing the last point' }));
 }

@@ -22,9 +22,15 @@ export interface Capture {
   readonly encrypted: boolean;
   /** The hash of the manifest, in hexadecimal. */
   readonly sha256: string;
-  /** The id of a full capture of the same volume. If it is set, the manifest has only the blocks that differ from that. */
+  /**
+   * Set for a differential capture: the id of a full capture of the same volume. The manifest then lists only
+   * the blocks that differ from that base.
+   */
   readonly base?: string;
-  /** The version of the volume's row, if the volume was detached. It cannot be written while the row has this version. */
+  /**
+   * Set if the volume was detached: the version of its row. While the row keeps this version, the volume's
+   * content cannot have changed.
+   */
   readonly detachedVersion?: number;
 }
 
@@ -39,7 +45,7 @@ export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
 /** Returns the path under which a repository has a block or the manifest of a differential capture. */
 export const changePath = ({ base }: DifferentialCapture, name: string): string =>
   `volume-changes/${base}/${name}`;
-/** Returns the id of the full capture that a copy is a difference from, or undefined for any other copy. */
+/** If the copy belongs to a differential capture, returns the id of its base. Otherwise returns undefined. */
 export const baseOfCopy = (name: string): string | undefined =>
   /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];
 
@@ -60,7 +66,8 @@ export const captureTable = defineTable<Capture>({
   // A capture is dropped once its volume or snapshot is gone.
   onReset: 'keep',
   token: 'none',
-  // The repository has a differential capture before its row exists, and no content index names it.
+  // A differential capture names no files, because changes.ts copies it to the repository before its row
+  // exists.
   files: {
     of: ({ id, sha256, base }) =>
       base === undefined ? [{ path: manifestPath(id), range: 'whole', isList: false, sha256 }] : [],
@@ -68,7 +75,10 @@ export const captureTable = defineTable<Capture>({
   charges: 'none',
 });
 
-/** A handler for `catch` that returns undefined if content is gone or damaged, but not if the host does not answer. */
+/**
+ * A handler for `catch` that returns undefined if content is gone or damaged. It rethrows if the host does
+ * not answer.
+ */
 export function ignoreLostOnHost(error: VolumeError): undefined {
   if (error.code === 'unavailable') throw error;
 }

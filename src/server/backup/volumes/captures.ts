@@ -49,12 +49,15 @@ export interface CapturesParts {
   readonly mayRemove: () => Promise<boolean>;
 }
 
-export interface Taken {
-  /** These full captures MUST NOT be dropped until the repository has all blocks of the captures that replace them. */
+export interface CaptureResult {
+  /**
+   * The full captures that are no longer current. They MUST NOT be dropped until the repository has all
+   * blocks of their replacements.
+   */
   readonly obsolete: readonly Capture[];
   /** The ids of the volumes and snapshots that could not be captured. */
   readonly failed: readonly string[];
-  /** The ids of the others. */
+  /** The ids of the volumes and snapshots that have a current capture. */
   readonly captured: readonly string[];
 }
 
@@ -64,13 +67,15 @@ export const listCaptures = async (rows: Pick<Rows, 'scan'>): Promise<readonly C
     (a, b) => a.time - b.time,
   );
 
-/** The captures of one volume, oldest first, and the full one among them that the next is a difference from. */
-interface Earlier {
+/**
+ * The captures of one volume, oldest first, and the full one that the next differential capture is based on.
+ */
+interface CaptureChain {
   readonly own: readonly Capture[];
   readonly base: Capture;
 }
 
-/** One pass over all disks. `own`, `last` and `full` are the captures from before it. */
+/** The state of one pass over all disks. `own`, `last` and `full` are the captures that existed before it. */
 interface Pass {
   readonly disks: readonly {
     readonly disk: Disk;
@@ -90,7 +95,10 @@ export const isHostDown = (error: unknown): boolean =>
 
 export class Captures {
   readonly #parts: CapturesParts;
-  /** Each takes one full capture at a time. First captures have their own queue, because renewing all others may take hours. */
+  /**
+   * Each queue takes one full capture at a time. Renewing all volumes may take hours, so the first capture of
+   * a new volume has a queue of its own.
+   */
   readonly #queues = { first: new TaskQueue(), renewals: new TaskQueue() };
   /** The ids of the captures that have an image, and no row yet. */
   readonly #unfinished = new Set<string>();
@@ -104,8 +112,11 @@ export class Captures {
     return listCaptures(this.#parts.rows);
   }
 
-  /** Takes a full capture of whatever has none, and of each volume whose last is a day old. With `renew`, that is every volume. */
-  take(renew: boolean): Promise<Taken> {
+  /**
+   * Takes a full capture of each disk that has none, and of each volume whose last full capture is a day old.
+   * With `renew`, it captures every volume, whatever the age.
+   */
+  take(renew: boolean): Promise<CaptureResult> {
     return this.#queues.renewals.run(async () => {
       const pass = await this.#takeFirst();
       const { full, captured, failed } = pass;
@@ -122,8 +133,8 @@ export class Captures {
     });
   }
 
-  /** Takes a full capture of whatever has none. */
-  takeMissing(): Promise<Pick<Taken, 'failed'>> {
+  /** Takes a full capture of each disk that has none. */
+  takeMissing(): Promise<Pick<CaptureResult, 'failed'>> {
     return this.#takeFirst();
   }
 
@@ -161,7 +172,8 @@ export class Captures {
   ): Promise<boolean> {
     try {
       const isWanted = await isDue();
-      // Each attempt would wait for the host, and delay the backup of the keys by that much.
+      // Fail at once if the host is down. Waiting for it once for each disk would delay the backup of the
+      // keys.
       if (isWanted && !pass.isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
       if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, own, pass.byPool.get(disk.pool)));
       pass.captured.push(disk.id);
@@ -175,8 +187,8 @@ export class Captures {
   }
 
   /**
-   * Logs that a capture has failed, because one damaged volume must not stop the backup of the others or of the keys.
-   * Returns false if the disk was deleted meanwhile, and rejects if the server stops.
+   * Logs a failed capture instead of throwing, because one damaged volume must not stop the rest of the
+   * backup. Returns false if the disk was deleted meanwhile. Rejects if the server is stopping.
    */
   async reportFailure(disk: Disk, error: unknown): Promise<boolean> {
     const { rows, log, signal } = this.#parts;
@@ -186,7 +198,10 @@ export class Captures {
     return true;
   }
 
-  /** Whether the volume may differ from its capture. The host is not asked about a detached one, so that it need not run. */
+  /**
+   * Returns whether the volume may differ from its capture. For a detached volume the row decides, so that
+   * the host need not be running.
+   */
   async hasChanged(volume: Disk, capture: Capture): Promise<boolean> {
     if (volume.attachment === undefined) return volume.version !== capture.detachedVersion;
     const request = { first: capture.id, second: volume.id, from: 0, limit: 1 };
@@ -199,7 +214,7 @@ export class Captures {
    */
   async takeDifferential(
     volume: Disk,
-    { own, base }: Earlier,
+    { own, base }: CaptureChain,
     save: (capture: DifferentialCapture, manifest: Manifest) => Promise<void>,
   ): Promise<void> {
     const { rows } = this.#parts;
@@ -220,8 +235,8 @@ export class Captures {
   }
 
   /**
-   * Deletes the rows of these captures and of the differences from them, or of all. Their images and manifests follow when
-   * no backup reads them.
+   * Deletes these captures and the differential captures based on them. Without an argument, deletes all. The
+   * rows are deleted now, and the images and manifests once no backup is reading them.
    */
   async drop(captures?: readonly Capture[]): Promise<void> {
     const { rows, log } = this.#parts;
@@ -243,7 +258,10 @@ export class Captures {
     return block && hash('sha256', block.data, 'hex') === sha256 ? block.data : undefined;
   }
 
-  /** The rows of the pools are read first, so that a capture by another node causes a conflict. */
+  /**
+   * Reads the pools' rows before the captures. If another node adds a capture in between, the commit
+   * conflicts.
+   */
   async #deleteRows(captures: readonly Capture[]): Promise<void> {
     const { rows, clock } = this.#parts;
     const ids = new Set(captures.map(({ id }) => id));
@@ -270,13 +288,17 @@ export class Captures {
     const { host, rows, mayRemove } = this.#parts;
     const unused = await this.#listUnused();
     if (unused.length === 0 || !(await mayRemove())) return;
-    // Another node may have completed its capture meanwhile. The commit also fails if this node no longer leads.
+    // Check again that there is no row, because another node may have completed its capture meanwhile. The
+    // commit also fails if this node no longer leads.
     for (const id of unused)
       if (await rows.commit(captureTable.expectAbsent(id)).then(() => true, ignoreConflict))
         await host.call('remove', { id });
   });
 
-  /** Returns the manifests that have no row. A local host is not started just to be asked. */
+  /**
+   * Returns the ids of the manifests that have no row. A local host's folder is read directly, so that the
+   * host need not be started.
+   */
   async #listUnused(): Promise<readonly string[]> {
     const { host, rows, data } = this.#parts;
     const ids = host.machine === undefined ? await manifestIds(data) : [];
@@ -285,13 +307,13 @@ export class Captures {
       ids.push(...page.ids);
       if (page.ids.length < MAX_PAGE) break;
     }
-    // A capture that is not unfinished now has its row by the time that the rows are read.
+    // Check `#unfinished` before reading the rows. Otherwise a capture that commits in between looks unused.
     const finished = ids.filter((id) => id.startsWith(CAPTURE_PREFIX) && !this.#unfinished.has(id));
     const kept = new Set((await listCaptures(rows)).map(({ id }) => id));
     return finished.filter((id) => !kept.has(id));
   }
 
-  /** `related` is a capture in the same pool, which may share blocks with a disk that has none of its own. */
+  /** If the disk has no capture yet, hashes are reused from `related`, a capture in the same pool. */
   #takeFull(disk: Disk, own: readonly Capture[], related: Capture | undefined): Promise<Capture> {
     const last = own.at(-1) ?? related;
     const known = last ? [last, ...own.filter(({ id }) => id === last.base)] : [];
@@ -300,7 +322,10 @@ export class Captures {
     );
   }
 
-  /** The change also writes the row of the pool, so that it conflicts with any deletion of the pool's captures. */
+  /**
+   * Returns the change that adds a capture. It also writes the pool's row, so that it conflicts with any
+   * concurrent deletion of the pool's captures.
+   */
   async #insert(capture: Capture): Promise<RowsChange> {
     const { id, pool } = capture;
     const record = await this.#parts.rows.get(backedUpPoolTable, pool);
@@ -342,7 +367,10 @@ export class Captures {
 
 export type CapturedDisk = Disk & { readonly captured: number | undefined };
 
-/** Returns the time of the content that a restore gives to a disk with these captures. A later full one may still be copied. */
+/**
+ * Returns the time of the content that a restore would give to a disk with these captures. A later full
+ * capture does not count, because it may not be completely copied yet.
+ */
 export const savedTime = (own: readonly Capture[] = []): number | undefined =>
   (own.findLast(isDifferential) ?? own[0])?.time;
 

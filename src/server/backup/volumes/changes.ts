@@ -1,14 +1,16 @@
 /**
  * Keeps the repository's copy of each volume a few minutes old at most.
  *
- * A full capture costs work for every block, and its blocks stay for the whole retention, so a volume gets one a day. In
- * between, it has one differential capture: the blocks that differ from the full one. Each replaces the one before it:
+ * A full capture costs work for every block, and its blocks stay for the whole retention. So a volume gets
+ * only one a day. In between, it has one differential capture: the blocks that differ from the full one. A
+ * new differential capture replaces the previous one in three steps:
  *
- * 1. The blocks that the earlier one lacks are copied, and then the manifest. So a manifest proves that its blocks are there.
- * 2. One commit adds the new row and deletes the earlier one, and a point is written.
- * 3. The earlier manifest is removed, and then the blocks that only it had.
+ * 1. Its new blocks are copied, and then its manifest. A manifest therefore proves that its blocks are there.
+ * 2. One commit adds the new row and deletes the previous one, and a point is written.
+ * 3. The previous manifest is removed, and then the blocks that only it needed.
  *
- * The newest point therefore always names a complete capture. A crash leaves only unused copies, which pruning removes.
+ * The newest point therefore always names a complete capture. A crash leaves only unused copies, which
+ * pruning removes.
  */
 
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
@@ -43,7 +45,7 @@ const VOLUMES_AT_ONCE = 4;
 const BLOCKS_AT_ONCE = 4;
 const MAX_REPORTED = 10;
 
-/** It belongs to one session, because it remembers what the repository has. */
+/** Use an instance for one session only, because it caches what the repository contains. */
 export class VolumeChanges {
   readonly #parts: ChangesParts;
   /** Work on one volume does not overlap. */
@@ -54,8 +56,11 @@ export class VolumeChanges {
   readonly #saved = new Set<string>();
   /** The ids of the full captures whose successors are in the repository. */
   readonly #obsolete = new Set<string>();
-  /** Counts the captures that this session has taken or dropped, and has the count at each volume's last one. */
-  readonly #taken = { count: 0, byVolume: new Map<string, number>() };
+  /**
+   * Detects outdated listings of captures. `count` grows whenever this session takes or drops a capture, and
+   * `byVolume` has its value at each volume's last such change.
+   */
+  readonly #revisions = { count: 0, byVolume: new Map<string, number>() };
   #isFirstRound = true;
   #blocks = 0;
 
@@ -73,7 +78,10 @@ export class VolumeChanges {
     return { volumes: this.#busy.size, blocks: this.#blocks };
   }
 
-  /** Captures what is new or has changed, except volumes that an earlier call still works on. One large volume delays no other. */
+  /**
+   * Captures the disks that are new or have changed. It skips volumes that an earlier call is still
+   * capturing, so that one large volume does not delay the others.
+   */
   async round(writePoint: WritePoint): Promise<void> {
     const isIdle = ({ id }: Disk): boolean => !this.#busy.has(id);
     await Promise.all([this.#parts.source.captures.takeMissing(), this.#refreshAll(isIdle, writePoint)]);
@@ -89,8 +97,9 @@ export class VolumeChanges {
   }
 
   /**
-   * Drops full captures whose successors are in the repository. A volume first gets a difference from the successor, because
-   * copying that may have taken long. Returns the ids of the volumes for which this failed, and which keep their captures.
+   * Drops full captures whose replacements are in the repository. Copying a replacement may have taken long,
+   * so each volume first gets a differential capture based on it. Returns the ids of the volumes for which
+   * that failed. Those keep their old captures.
    */
   async replace(obsolete: readonly Capture[], writePoint: WritePoint): Promise<readonly string[]> {
     const { captures } = this.#parts.source;
@@ -103,7 +112,7 @@ export class VolumeChanges {
     const differences = (await captures.list()).filter(isDifferential).filter(({ base }) => ids.has(base));
     await captures.drop(dropped);
     // A round that listed the captures before this must list them again.
-    for (const { disk } of dropped) this.#taken.byVolume.set(disk, ++this.#taken.count);
+    for (const { disk } of dropped) this.#revisions.byVolume.set(disk, ++this.#revisions.count);
     for (const id of ids) for (const set of [this.#obsolete, this.#saved]) set.delete(id);
     if (differences.length > 0) await writePoint();
     for (const capture of differences) await this.#removeCopies(capture);
@@ -113,11 +122,11 @@ export class VolumeChanges {
   /** Returns the ids of the volumes that could not be captured. */
   async #refreshAll(isChosen: (volume: Disk) => boolean, writePoint: WritePoint): Promise<readonly string[]> {
     const { captures, rows, clock } = this.#parts.source;
-    const [began, count] = [clock.now(), this.#taken.count];
+    const [began, count] = [clock.now(), this.#revisions.count];
     const volumes = (await listDisks(rows)).filter(({ kind, hasContent }) => kind === 'volume' && hasContent);
     const listed = Map.groupBy(await captures.list(), ({ disk }) => disk);
     const capturesOf = async ({ id }: Disk): Promise<readonly Capture[]> =>
-      (this.#taken.byVolume.get(id) ?? 0) > count
+      (this.#revisions.byVolume.get(id) ?? 0) > count
         ? (await captures.list()).filter(({ disk }) => disk === id)
         : (listed.get(id) ?? []);
     const assumeRows = (id: string): void => {
@@ -125,7 +134,8 @@ export class VolumeChanges {
       if (time !== undefined && !this.#asOf.has(id)) this.#asOf.set(id, time);
     };
     this.#forgetOthers(new Set(volumes.map(({ id }) => id)));
-    // After a start, the rows of an idle volume look old until it has been compared, which must raise no alert.
+    // In the first round, do not take the ages from the rows. An idle volume would look outdated until it has
+    // been compared, and raise a false alert.
     if (!this.#isFirstRound) for (const { id } of volumes) assumeRows(id);
     this.#isFirstRound = false;
 
@@ -134,9 +144,9 @@ export class VolumeChanges {
     await inParallel(VOLUMES_AT_ONCE, volumes, async (volume) => {
       if (!isChosen(volume)) return;
       try {
-        // Each attempt would wait for the host.
+        // Fail at once if the host is down, instead of waiting for it once for each volume.
         if (hostFailure !== undefined && volume.attachment) throw hostFailure;
-        const base = await this.#alone(volume, async () =>
+        const base = await this.#runExclusively(volume, async () =>
           this.#refresh(volume, await capturesOf(volume), writePoint),
         );
         if (base && this.#saved.has(base.id)) this.#asOf.set(volume.id, began);
@@ -147,7 +157,7 @@ export class VolumeChanges {
         if (await captures.reportFailure(volume, error)) failed.push(volume.id);
       }
     });
-    if (this.#taken.count > count || failed.length > 0) await captures.drop([]);
+    if (this.#revisions.count > count || failed.length > 0) await captures.drop([]);
     if (unsavedBases.length > 0) await writePoint().then(this.#parts.copied);
     for (const { id, disk } of unsavedBases) {
       this.#saved.add(id);
@@ -156,7 +166,7 @@ export class VolumeChanges {
     return failed;
   }
 
-  #alone<T>({ id }: Disk, work: () => Promise<T>): Promise<T> {
+  #runExclusively<T>({ id }: Disk, work: () => Promise<T>): Promise<T> {
     return this.#queue.run(() => {
       this.#busy.add(id);
       return work().finally(() => this.#busy.delete(id));
@@ -170,7 +180,7 @@ export class VolumeChanges {
     writePoint: WritePoint,
   ): Promise<Capture | undefined> {
     const { captures } = this.#parts.source;
-    // A later full capture may still be copied.
+    // Use the oldest full capture that is not obsolete, because a later one may not be completely copied yet.
     const base = own.find((each) => !isDifferential(each) && !this.#obsolete.has(each.id));
     if (base === undefined) return undefined;
     const last = own.findLast((each) => each === base || each.base === base.id) ?? base;
@@ -182,20 +192,22 @@ export class VolumeChanges {
     await captures.takeDifferential(volume, { own, base }, async (capture, manifest) => {
       kept = await this.#copy(capture, manifest, last === base ? undefined : last);
     });
-    this.#taken.byVolume.set(volume.id, ++this.#taken.count);
+    this.#revisions.byVolume.set(volume.id, ++this.#revisions.count);
     await writePoint();
     for (const capture of replaced) await this.#removeCopies(capture, kept);
     return base;
   }
 
-  /** The row may be from another repository. */
+  /**
+   * Returns whether this repository has the capture. Its row may date from a time with another repository.
+   */
   async #isSaved(capture: Capture): Promise<boolean> {
     if (!this.#saved.has(capture.id) && (await this.#parts.repository.copy(manifestCopy(capture), null)))
       this.#saved.add(capture.id);
     return this.#saved.has(capture.id);
   }
 
-  /** Returns the names of the copies of its blocks. */
+  /** Copies a differential capture to the repository, and returns the names of the copies of its blocks. */
   async #copy(capture: DifferentialCapture, manifest: Manifest, earlier: Capture | undefined) {
     const { repository, source } = this.#parts;
     const present = (earlier && (await Manifest.readFromRepository(repository, earlier)))?.blocks();
@@ -220,7 +232,7 @@ export class VolumeChanges {
   }
 
   #forgetOthers(ids: ReadonlySet<string>): void {
-    for (const map of [this.#asOf, this.#taken.byVolume])
+    for (const map of [this.#asOf, this.#revisions.byVolume])
       for (const id of map.keys()) if (!ids.has(id)) map.delete(id);
   }
 }

@@ -1,10 +1,11 @@
 /**
  * Fills the host that replaces a lost one: docs/operate/lost-machines.md.
  *
- * Once the operator has given up the volume host, nodes refuse every host, so the rest of the server sees only an outage.
- * The leader fills the next host that connects from the repository. It then records that host, and fails the volumes and
- * snapshots that the backup lacks, in one commit. Until that commit nothing else uses the host, so an interrupted attempt
- * is simply repeated, also by another leader or on another host.
+ * Once the operator has given up the volume host, nodes refuse every host. To the rest of the server, that
+ * looks like an outage. When a new host connects, the leader fills it from the repository. One commit then
+ * records the new host, and marks the volumes and snapshots that the backup lacks as failed. Nothing else
+ * uses the host before that commit. So an interrupted attempt can simply be repeated, even by another leader
+ * or on another host.
  */
 
 import { messageOf } from '../../../base/errors.ts';
@@ -56,7 +57,10 @@ async function adopt(parts: ReplacementParts, term: Term, id: string, host: Volu
   log.info('the new volume host is filled, and in use');
 }
 
-/** A volume that lacks blocks fails, because no tenant would learn that those blocks now read as zeros. */
+/**
+ * Fills the host. A volume with missing blocks is left out of `images`, and so marked as failed. Otherwise
+ * those blocks would silently read as zeros.
+ */
 async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeCalls) {
   const captures = await listCaptures(rows);
   if (place === undefined && captures.length > 0) throw new Error('this node has no setting backup');
@@ -68,12 +72,15 @@ async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeC
   // An interrupted attempt may have left any of these.
   for (const { id } of [...(await listDisks(rows)), ...captures]) await host.call('remove', { id });
   const { images, incomplete, losses } = await fillHost(repository, rows, host, async () => true);
-  // The files of a repository whose disk has dropped out would have counted as missing.
+  // Check that the repository is still there. If its disk dropped out, intact files were counted as missing.
   await readIdentity(repository);
   return { images: new Set(images).difference(new Set(incomplete)), losses };
 }
 
-/** A former leader must not change a host that is in use. Blocks go only to captures, which are frozen by then. */
+/**
+ * Confirms the term before each call, because a former leader must not change a host that is in use.
+ * `writeStored` is exempt: it writes only to captures, and those are frozen by the time the host is in use.
+ */
 const whileLeading = (host: VolumeCalls, term: Term): VolumeCalls => ({
   async call(name, request) {
     term.signal.throwIfAborted();

@@ -43,7 +43,7 @@ export interface RestoredVolumes {
   readonly incomplete: readonly string[];
 }
 
-interface Loaded extends Capture {
+interface LoadedCapture extends Capture {
   /** The number of blocks that the repository lacks. */
   readonly missing: number;
 }
@@ -52,8 +52,10 @@ interface Loaded extends Capture {
 const NO_BLOCK = Buffer.alloc(0);
 
 /**
- * Fills the data folder `target`. The rows MUST be in the folder `data` already. `isNewest` returns whether the repository
- * still has no later point. After one, the server may have removed the differential captures that the rows name.
+ * Fills the data folder `target`. The rows MUST be in the folder `data` already.
+ *
+ * `isNewest` returns whether the restored point is still the newest. If it is not, a missing differential
+ * capture is not damage: the server may have replaced it.
  */
 export async function restoreVolumes(
   repository: Repository,
@@ -81,7 +83,7 @@ export async function fillHost(
   const disks = (await listDisks(rows)).filter(mayHaveContent);
   const volumeTimes: Record<string, number> = {};
   const [losses, images, incomplete]: [string[], string[], string[]] = [[], [], []];
-  // These writers are charged, but have no share that could stop the restore.
+  // Charge the blocks to their accounts, but without a limit, which could stop the restore.
   const writers = new Map(disks.map(({ id, account }) => [id, { account }]));
   const wanted = (await listCaptures(rows)).filter(({ disk }) => writers.has(disk));
   const loaded = await Array.fromAsync(loadCaptures(repository, host, wanted, writers));
@@ -122,8 +124,11 @@ export async function hasDisks(data: string): Promise<boolean> {
   return (await listDisks(rows)).length > 0;
 }
 
-/** Returns the newest of the most complete. The remains of a volume may still be of use, but a snapshot must never change. */
-function bestCapture({ kind }: Disk, captures: readonly Loaded[]): Loaded | undefined {
+/**
+ * Returns the capture with the fewest missing blocks, and the newest of those. Only a volume may use an
+ * incomplete one: its remains may still be useful, but a snapshot must never change.
+ */
+function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): LoadedCapture | undefined {
   const [best] = captures.toSorted((a, b) => a.missing - b.missing || b.time - a.time);
   return kind === 'volume' || best?.missing === 0 ? best : undefined;
 }
@@ -134,7 +139,7 @@ async function* loadCaptures(
   host: VolumeCalls,
   captures: readonly Capture[],
   writers: ReadonlyMap<string, Writer>,
-): AsyncGenerator<Loaded> {
+): AsyncGenerator<LoadedCapture> {
   const differences = Map.groupBy(captures, ({ base }) => base);
   for (const related of Map.groupBy(differences.get(undefined) ?? [], ({ pool }) => pool).values()) {
     let before: { readonly id: string; readonly manifest: Manifest } | undefined;
@@ -195,7 +200,10 @@ async function loadImage(repository: Repository, host: VolumeCalls, image: Image
   return missing;
 }
 
-/** XTS detects no tampering, so only this hash, which the row's MAC covers, reveals a replaced block. */
+/**
+ * Reads a block and checks its hash. XTS does not detect tampering, so this is the only check. The hash comes
+ * from the manifest, which the row's MAC covers.
+ */
 async function readBlock(
   repository: Repository,
   capture: Capture,
@@ -223,7 +231,10 @@ export async function settleVolumes(
   return [await replaceHost(rows, ''), ...(await settle(rows, exists, now))];
 }
 
-/** Like `settleVolumes`, for nodes. No host is asked, because keys must be restored while it is down or serves another database. */
+/**
+ * Like `settleVolumes`, for several nodes. It does not call the host, because keys must be restorable even
+ * while the host is down or serves another database.
+ */
 export async function settleHostedVolumes(
   rows: Rows,
   { volumeHost, newestPoint }: PendingRestore,
@@ -241,7 +252,10 @@ export async function settleHostedVolumes(
   ];
 }
 
-/** Returns the changes that detach all volumes, fail what has no image, and forget the captures that have none. */
+/**
+ * Returns the changes that detach all volumes, mark disks without an image as failed, and delete captures
+ * without an image.
+ */
 export async function settle(
   rows: Rows,
   exists: (id: string) => Promise<boolean>,

@@ -9,7 +9,10 @@ import { pointName, type Repository } from '../repository/repository.ts';
 import { planRestore } from '../restore/plan.ts';
 import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
 
-/** Returns the damage. A running server removes a capture after a later point, and its manifest first. */
+/**
+ * Returns the damage. A running server may replace a capture during the check. It writes a later point first,
+ * and then removes the manifest, so a capture with both signs is skipped.
+ */
 export async function verifyChanges(repository: Repository, head: Point): Promise<readonly string[]> {
   // A lone snapshot has a new full capture of each volume.
   const captures = head.isLone ? [] : await readCaptures(repository).catch(ignoreDamage);

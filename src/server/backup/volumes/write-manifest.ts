@@ -6,7 +6,9 @@ import { MAX_PAGE } from '../../../keys/volume-host/messages.ts';
 import { type Capture, encodeEntry, ignoreLostOnHost, Manifest, UNMAPPED } from './capture.ts';
 
 export interface ManifestSources {
-  /** An earlier capture in the same pool, if there is one. Its base may follow. */
+  /**
+   * Captures whose hashes can be reused: an earlier one in the same pool, followed by its base if it has one.
+   */
   readonly known: readonly Capture[];
   /** If this is set, the manifest has only the blocks that differ from it. */
   readonly base?: Capture;

@@ -25,23 +25,23 @@ export interface BackupState {
   readonly volumes?: readonly VolumeAge[];
 }
 
-export interface Drained {
+export interface DrainResult {
   readonly point: Point;
   /** Describes the content that the server could not read, if there is any. */
   readonly lost: string | undefined;
 }
 
-/** The process that writes the repository can finish its work. Each method rejects with the reason if it cannot. */
+/** Completes the backup for a stop or a hand-over. If a method cannot finish, it rejects with the reason. */
 export interface BackupWriter {
   /** Describes the work that is left, for the operator. */
   readonly progress: string;
   /** Resolves when the newest point has every commit and every write to a volume from before this call. */
-  drain(signal: AbortSignal): Promise<Drained>;
-  /** Like `drain`, but writes no point of its own. Clients may still be writing, and it leaves less for the later `drain`. */
+  drain(signal: AbortSignal): Promise<DrainResult>;
+  /** Copies what is pending while clients may still be writing, so that a later `drain` has less to do. */
   catchUp(signal: AbortSignal): Promise<void>;
   /** Writes a point with all its content, even while `ContinuousParts.isClosed`. See `Point.isFinal`. */
   writeLastPoint(isFinal: boolean): Promise<Point>;
-  /** Writes a point, unless nothing has changed since one that is not final. */
+  /** Writes a point. It is skipped if nothing has changed, unless the last point was final. */
   writePoint(): Promise<void>;
 }
 

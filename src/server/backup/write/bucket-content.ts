@@ -22,7 +22,10 @@ export class BucketContent {
     this.#patiently = patiently;
   }
 
-  /** Copies an object unless the repository has it. Returns false if neither has it. One of a wrong size or checksum counts as lost. */
+  /**
+   * Copies an object unless the repository has it. Returns false if neither has it. An object with a wrong
+   * size or checksum counts as lost.
+   */
   async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
     const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
     if (await this.#repository.copy(name, null)) return true;

@@ -1,4 +1,7 @@
-/** Tracks the commits that are not in the repository yet, and holds back the responses that depend on them. */
+/**
+ * Tracks the commits that are not in the repository yet, and holds back the responses that depend on them.
+ * Otherwise a client could encrypt data under a new key, and lose both when the server's disk fails.
+ */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { ServiceError } from '../../../base/errors.ts';
@@ -15,7 +18,7 @@ import { credentialTable, keyTable, materialTable } from '../../services/kms/ind
 import type { Point } from '../repository/point.ts';
 import type { ContinuousBackup } from './continuous.ts';
 
-interface Unsaved {
+interface UnsavedKey {
   /** The value of `#commits` after the commit. */
   readonly commit: number;
   readonly isInHsm: boolean;
@@ -41,7 +44,10 @@ function rowIdOfKey(arn: string): string {
   return `${account}/${region}/${resource.slice('key/'.length)}`;
 }
 
-/** Whether a call has changed a `sync` table. One without a commit of its own may confirm another's change. */
+/**
+ * Whether a call may have changed a `sync` table. A write that committed nothing counts too, because its
+ * response may confirm another call's change.
+ */
 export const mayHaveChanged = ({ change, bound }: PipelineCall, tables: Tables): boolean =>
   change === undefined ? !bound.operation.readOnly : writesSync(change, tables);
 
@@ -51,7 +57,7 @@ export const keyRowsOf = ({ record, change, operation }: PipelineCall): readonly
     rowIdOfKey(keyArn),
     `${rowIdOfKey(keyArn)}/${materialId}`,
   ]),
-  // A public key encrypts without the server.
+  // With a public key, a client can encrypt data without calling the server again.
   ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
   ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
 ];
@@ -65,12 +71,14 @@ export class CommitTracker {
   passwordChanges = 0;
   readonly #tables: Tables;
   readonly #refusesInOutage: () => boolean;
-  /** Commits to `sync` tables. The first stands for those of the last run. */
+  /**
+   * The number of commits to `sync` tables. It starts at 1, because the last run may have left some unsaved.
+   */
   #commits = 1;
   #saved = 0;
   /** New keys and key material, by row id. */
-  readonly #unsaved = new Map<string, Unsaved>();
-  /** Writes `#unsaved` to a file, so that a restart in an outage does not put that material to use. */
+  readonly #unsaved = new Map<string, UnsavedKey>();
+  /** Writes `#unsaved` to a file, so that the material stays unusable after a restart during an outage. */
   readonly #storeUnsaved: () => Promise<void>;
 
   constructor(store: Store, tables: Tables, data: string, refusesInOutage: () => boolean) {
@@ -112,7 +120,8 @@ export class CommitTracker {
         const isStale = isInHsm && staleClusters.some(({ account }) => id.startsWith(account));
         if (commit <= commits && !isStale) this.#unsaved.delete(id);
       }
-      // A stale file is safe, and a full data disk must not stop the backup.
+      // Ignore a failure: an outdated file only lists too many keys, and a full data disk must not stop the
+      // backup.
       if (before !== this.#unsaved.size) await this.#storeUnsaved().catch(() => undefined);
     };
   };
@@ -143,7 +152,7 @@ export class CommitTracker {
       for (const row of created)
         this.#unsaved.set(row.id, { commit, isInHsm: 'inStore' in decodeRow<object>(row).value });
     };
-    // Other calls can read the rows before the commit returns.
+    // Mark the keys first, because other calls can read their rows before the commit returns.
     mark(Number.POSITIVE_INFINITY);
     try {
       if (created.length > 0) await this.#storeUnsaved();

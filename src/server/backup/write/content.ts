@@ -28,14 +28,14 @@ const COPIES_AT_ONCE = 4;
 const READS_AT_ONCE = 16;
 const MAX_LOST_ROWS = 3;
 
-interface Named {
+interface ContentRef {
   readonly ref: FileRef;
   readonly row: string;
-  /** Its name in the bucket, if that is where it is. */
+  /** The content's name in the bucket. It is undefined if the content is in the data folder. */
   readonly generation: string | undefined;
 }
 
-interface NamedRange extends Named {
+interface RangeRef extends ContentRef {
   readonly at: number;
   readonly size: number;
 }
@@ -47,8 +47,8 @@ export class ContentWriter {
   readonly #patiently: Patiently;
   readonly #index: ArchiveWriter;
   readonly #archive: ArchiveWriter;
-  readonly #files: Named[] = [];
-  readonly #ranges: NamedRange[] = [];
+  readonly #files: ContentRef[] = [];
+  readonly #ranges: RangeRef[] = [];
   readonly #captures: Capture[] = [];
   readonly #name: string;
   readonly #lostRows = new Set<string>();
@@ -64,7 +64,10 @@ export class ContentWriter {
     this.#archive = new ArchiveWriter(repository, rangesName(name));
   }
 
-  /** Publishes the index last, so that it proves that the rest is durable. */
+  /**
+   * Copies the content of the rows. The index is published last, so its existence proves that the rest is
+   * durable.
+   */
   async write(rows: Iterable<Row> | AsyncIterable<Row>): Promise<ContentSummary> {
     for await (const row of rows) {
       await this.#addRow(row);
@@ -73,7 +76,8 @@ export class ContentWriter {
     }
     await this.#flushRanges();
     const { authenticator } = this.#source;
-    // An interrupted attempt may have published the ranges already. If they differ, one of the two lacks some.
+    // An interrupted attempt may have published the ranges already. If those differ from these, one attempt
+    // could not read some of them, so report a loss.
     if (!(await this.#archive.publishUnlessTaken(authenticator)))
       await this.#addLost(rangesName(this.#name), 'some small objects');
     // Small objects can be restored from here on, however long the large ones take.
@@ -122,9 +126,9 @@ export class ContentWriter {
     else this.#ranges.push({ ref, row, generation, at: range.at, size: range.size });
   }
 
-  /** Damaged bytes count as lost. Nothing is then pruned, and a restore takes the earlier copy. */
+  /** Damaged bytes are recorded as lost. That stops pruning, so a restore can still use an earlier copy. */
   async #addRange(
-    { ref: { path, gmac }, row, at, size }: NamedRange,
+    { ref: { path, gmac }, row, at, size }: RangeRef,
     bytes: Buffer | undefined,
   ): Promise<void> {
     if (bytes?.length !== size || isHole(bytes)) return this.#addLost(path, row);
@@ -176,7 +180,7 @@ export class ContentWriter {
   async #copyCapture(capture: Capture): Promise<void> {
     const [repository, { captures }] = [this.#repository, this.#source];
     const path = manifestPath(capture.id);
-    // A capture that the repository has must not need the host, which may be down.
+    // Try the repository first, so that a capture which is already there does not need the host.
     const manifest =
       (await Manifest.readFromRepository(repository, capture)) ??
       (await this.#patiently(() => captures.readManifest(capture)));
@@ -186,8 +190,11 @@ export class ContentWriter {
       await this.#copyFrom(blockPath(entry[1]), capture.disk, () => captures.readBlock(capture, entry));
   }
 
-  /** The backup has them as ranges of their packs, so that it can be restored into a folder too. */
-  async #copyUnpacked(bucket: BucketContent, ranges: readonly NamedRange[]): Promise<void> {
+  /**
+   * Copies small objects from the bucket. They are stored as ranges of their packs, so that the backup can
+   * also be restored into a folder.
+   */
+  async #copyUnpacked(bucket: BucketContent, ranges: readonly RangeRef[]): Promise<void> {
     for (let first = 0; first < ranges.length; first += READS_AT_ONCE) {
       const group = ranges.slice(first, first + READS_AT_ONCE);
       const read = await Promise.all(group.map(({ generation = '', size }) => bucket.read(generation, size)));
@@ -195,7 +202,7 @@ export class ContentWriter {
     }
   }
 
-  async #copyRanges(path: string, ranges: readonly NamedRange[]): Promise<void> {
+  async #copyRanges(path: string, ranges: readonly RangeRef[]): Promise<void> {
     if (this.#bucket && ranges[0]?.generation) return this.#copyUnpacked(this.#bucket, ranges);
     await using file = await open(pathWithin(this.#source.data, path), 'r').catch(ignoreLost);
     for (const { start, end, members } of adjacentRuns(ranges)) {
@@ -206,8 +213,8 @@ export class ContentWriter {
   }
 }
 
-function adjacentRuns(sorted: readonly NamedRange[]) {
-  const runs: { start: number; end: number; members: NamedRange[] }[] = [];
+function adjacentRuns(sorted: readonly RangeRef[]) {
+  const runs: { start: number; end: number; members: RangeRef[] }[] = [];
   for (const range of sorted) {
     const last = runs.at(-1);
     if (last?.end === range.at && last.end - last.start < COPY_CHUNK) {

@@ -35,8 +35,9 @@ const RETRY_MS = 1000;
 /** Calls and removals stop waiting after this long without progress. */
 const STALL_MS = 5000;
 /**
- * The calls of nodes wait this long for a leader that is silent or slow, so that a change of leader ends no wait. In a rollout
- * the new leader also gets the calls of the old one, and first reads the journal's last segment. That is not an outage.
+ * On several nodes, calls wait this long for a leader that is silent or slow. It must outlast a change of
+ * leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves its
+ * predecessor's calls, and it must read the journal's last segment.
  */
 export const LEADER_WAIT_MS = 2 * LEASE_MS;
 const POLL_MS = 250;
@@ -73,12 +74,12 @@ export class ContinuousBackup implements Backup {
   #nextPoint = 0;
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
-  /** The last failure. It stays until the content has caught up too. */
+  /** The last failure. It is cleared only when both the points and their content have caught up. */
   #failure: string | undefined;
   #maintenanceFailure: string | undefined;
   /** Whether no point was written since the last failure. */
   #isDown = false;
-  /** Each checks whether a wait should be given up. */
+  /** One function for each pending wait, which ends it if it has timed out. */
   readonly #waits = new Set<(isDiskNearlyFull: boolean) => void>();
 
   constructor(parts: ContinuousParts) {
@@ -141,7 +142,10 @@ export class ContinuousBackup implements Backup {
     await this.#wait(() => this.#open());
   }
 
-  /** Writes a last point. Unless the writer was drained, content that it lacks is copied after the next start. */
+  /**
+   * Writes a last point, and stops. Unless the writer was drained, any content that is still pending is
+   * copied after the next start.
+   */
   async stop(): Promise<void> {
     await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
     this.#isStopped = true;
@@ -173,7 +177,7 @@ export class ContinuousBackup implements Backup {
     if (!this.#isDown) this.#nextPoint = 0;
   }
 
-  /** Returns whether the repository takes writes now. */
+  /** Returns whether the repository accepts writes now. */
   probe(): Promise<boolean> {
     return this.#wait(() => this.#use((session) => session.probe()));
   }
@@ -187,7 +191,9 @@ export class ContinuousBackup implements Backup {
   /** See `BackupView.mayRemove`. */
   async mayRemove(): Promise<boolean> {
     await this.#wait(async () => (await this.#open()).writer.copied(), { needsSpace: true });
-    // A later state may need what is in a bucket or on a host. Local files can go, so that a full disk can be freed.
+    // If the repository has not been compared yet, this server may be outdated, and a later state may need
+    // the content in a bucket or on a host. Local files may still be removed, so that a full disk can be
+    // freed.
     const { bucket, isNode } = this.#parts.source;
     if (this.#session === undefined && (isNode || bucket !== undefined)) return false;
     return !this.#isStopped && !this.#parts.isClosed();
@@ -222,7 +228,10 @@ export class ContinuousBackup implements Backup {
     });
   }
 
-  /** Only a success ends the alert, which should not outlast a brief outage by minutes. */
+  /**
+   * Retries soon, because only a successful run ends the alert, and a brief outage should not cause a long
+   * one.
+   */
   #retryMaintenance(): void {
     this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
     this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
@@ -266,7 +275,8 @@ export class ContinuousBackup implements Backup {
     const last = this.#wantsLast;
     this.#wantsLast = undefined;
     const isClosed = this.#parts.isClosed();
-    // This must fail, because the caller may then remove what the last point still needs.
+    // Fail instead of returning. After a success, the caller could remove content that the last point still
+    // needs.
     if (isClosed && last === undefined) throw new Error('the server is handed over');
     return this.#use(async ({ writer }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
@@ -304,7 +314,7 @@ export class ContinuousBackup implements Backup {
       try {
         const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
         this.#session = await openSession(this.#parts, access, failed);
-        // An idle server writes no point, so only this shows whether an outage is over.
+        // An idle server writes no point, so it takes a probe to find out whether an outage is over.
         await this.#session.probe();
         return this.#session;
       } catch (error) {
@@ -334,13 +344,16 @@ export class ContinuousBackup implements Backup {
       log.error('the backup cannot continue', { path, problem });
     if (problem === undefined && this.#failure !== undefined) {
       log.info('the backup repository has caught up', { path });
-      // A repository that goes away during maintenance looks damaged, and only another run ends that alert.
+      // Maintenance may have mistaken the outage for damage. Run it again now, to end that alert.
       if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
     }
     this.#failure = problem;
   }
 
-  /** Returns whether the work succeeded before the wait was given up. `idleMs` limits the time in which it does not use the repository. */
+  /**
+   * Waits for the work, and returns whether it succeeded. Returns false early if the repository fails, or if
+   * there is no progress in it for `idleMs`. With `needsSpace`, a nearly full data disk also ends the wait.
+   */
   async #wait(
     work: () => Promise<unknown>,
     { needsSpace = false, idleMs = STALL_MS } = {},

@@ -28,7 +28,7 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: 
   return Promise.race([work, aborted.promise]).finally(() => signal.removeEventListener('abort', giveUp));
 }
 
-/** A repository that hangs fails the work after a minute, when its process is killed. */
+/** If the repository hangs, its process is killed after a minute, and the work fails. */
 export function drainingWriter(parts: DrainParts): BackupWriter {
   const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
   const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
@@ -43,7 +43,10 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
       );
   }
 
-  /** Writes a point, and waits for its content. If that took long, the point names it as pending, and another follows. */
+  /**
+   * Writes a point, and waits for its content. If the point lists content as pending, another is written once
+   * that is copied.
+   */
   async function writeWithContent(
     { writer }: BackupSession,
     last?: { readonly isFinal: boolean },
@@ -58,7 +61,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
     return point.pending.length === 0 ? point : writer.copied().then(write);
   }
 
-  /** Work in the background may add content while the earlier content is copied. */
+  /** Repeats until nothing is pending, because background work may add content during the copy. */
   async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
     const point = await writeWithContent(session, { isFinal });
     return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);
@@ -85,7 +88,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
       within(signal, (session) => captureVolumes(session).then(() => session.writer.copied())),
     drain: (signal) =>
       within(signal, async (session) => {
-        // A volume that cannot be captured must not keep the objects from the repository.
+        // If a volume cannot be captured, still back up the rows and objects before reporting the failure.
         await captureVolumes(session).catch((error: unknown) =>
           writeWithContent(session).then(() => Promise.reject(error)),
         );

@@ -1,6 +1,9 @@
 /**
- * Presents the journal as the segment files that a repository holds. A segment ends at a fixed size and
- * wherever a segment of the store begins, so every node derives the same files, and retention removes whole segments.
+ * Presents the journal as the segment files that a repository holds.
+ *
+ * A segment ends at a fixed size, and wherever a segment of the journal's store begins. The boundaries then
+ * depend only on the entries, so every node derives the same files. And retention always removes whole
+ * segments.
  */
 
 import type { Hash } from 'node:crypto';
@@ -33,7 +36,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName } from '../repository/repository.ts';
 import type { Instant, JournalRange } from './source.ts';
 
-/** Part of the format: with another size, a node would contradict the points that another has written. */
+/** This size is part of the format. A node that used another would contradict the points of other nodes. */
 const SEGMENT_BYTES = 256 * 1024 * 1024;
 
 export interface JournalSegmentsParts {
@@ -218,7 +221,10 @@ export class JournalSegments {
   }
 }
 
-/** Records the headers of imported segment files that have `size` entries, so that their repository can be continued. */
+/**
+ * Stores the headers of imported segment files, so that the server can continue their repository. `size` is
+ * the number of entries in the imported journal.
+ */
 export async function keepSegmentHeaders(
   rows: Rows,
   headers: readonly SegmentHeader[],

@@ -1,4 +1,4 @@
-/** Writes lone snapshots, each a repository with one point, one at a time and in the background. */
+/** Writes lone snapshots in the background, one at a time. Each is a repository with a single point. */
 
 import { existsSync } from 'node:fs';
 import { realpath, rename, rm, stat } from 'node:fs/promises';
@@ -115,7 +115,7 @@ export class LoneSnapshots {
     if (isContinuous) return;
     try {
       const running = (await listBackups(rows)).filter(({ value }) => value.status === 'Running');
-      // The snapshot of another node needs them, and drops them when it ends.
+      // If another node is writing a snapshot, it needs the captures, and drops them when it has finished.
       if (running.every(({ id }) => id === ended)) await captures.drop();
     } catch (error) {
       this.#log.warn('captures were not dropped', { error });
@@ -154,15 +154,15 @@ export class LoneSnapshots {
       head: undefined,
       isLone: true,
       repository: { ...access, copy: (...args) => access.copy(...args).finally(() => this.#files++) },
-      announce: (made) => updateBackup(source.rows, id, () => withPoint(record, made)),
+      announce: (described) => updateBackup(source.rows, id, () => withPoint(record, described)),
       // Nothing is left in the background, so `write` itself rejects.
       failed: () => undefined,
       lost: () =>
         losses.push('the server has lost some content, or found it damaged: lockholm backup verify names it'),
     }).write(true);
-    const taken = new Set(captured);
+    const capturedIds = new Set(captured);
     for (const disk of await capturedTimes(source.rows))
-      if (disk.captured === undefined && taken.has(disk.id))
+      if (disk.captured === undefined && capturedIds.has(disk.id))
         losses.push(
           `the content of ${disk.id} may be missing, because another node dropped its capture: try again`,
         );
@@ -200,9 +200,11 @@ export class LoneSnapshots {
 }
 
 /**
- * Returns the folder to create for a backup: `path` itself or, if that folder exists, a subfolder named after the
- * backup's id. Rejects with BackupError `target`. The caller needs no approval, so it must not choose any place where
- * the server can write: a folder beside the seal, for example, could take a name that a rotation needs.
+ * Returns the folder to create for a backup: `path` itself or, if that folder exists, a subfolder named after
+ * the backup's id. Rejects with BackupError `target`.
+ *
+ * The caller needs no approval, so the places that it may choose are limited. A folder beside the seal, for
+ * example, could take a name that a rotation needs.
  */
 async function backupTarget(
   path: string,

@@ -1,4 +1,4 @@
-/** Waits for the places that a backup reads content from. */
+/** Retries reads from the bucket or the volume host while those are down. */
 
 import { retry } from '../../../base/scheduling/retry.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
@@ -10,8 +10,8 @@ const RETRY_MS = 5000;
 export type Patiently = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
- * Returns a function that repeats work until the bucket or the volume host is back. A failure would count as an outage of
- * the repository, and so refuse new KMS keys. A lone snapshot fails instead.
+ * Returns a function that retries work until the bucket or the volume host is back. Failing instead would
+ * count as an outage of the repository, and new KMS keys would be refused. A lone snapshot does not retry.
  */
 export const patienceOf =
   (repository: Repository, isLone: boolean): Patiently =>
@@ -20,6 +20,6 @@ export const patienceOf =
       isTransient: (error) => !isLone && (error instanceof BucketError || error instanceof VolumeError),
       pauseMs: RETRY_MS,
       isBackground: true,
-      // This rejects once the session has ended.
+      // Stop retrying once the session has ended: any call to the repository then rejects.
       beforeRetry: () => repository.list('end'),
     });

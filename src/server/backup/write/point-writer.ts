@@ -30,7 +30,7 @@ import { recopySegments, removeStaleSegments } from './stale-segments.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
-/** If a point has more rows with files, they are read back from the repository instead of being kept in memory. */
+/** Beyond this many rows with files, the rows are read back from the repository, to save memory. */
 const MAX_KEPT_ROWS = 50_000;
 const IDLE_MS = 60_000;
 const IDLE_CHANGES = 1000;
@@ -83,7 +83,10 @@ export class PointWriter {
     this.#finish([...this.#pending]);
   }
 
-  /** Copies the content of snapshots that a former leader published after this writer had found them missing. */
+  /**
+   * Copies the content of snapshots that a former leader published late, after this writer had checked for
+   * them.
+   */
   adopt(snapshots: readonly Point[]): void {
     this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
   }
@@ -106,7 +109,10 @@ export class PointWriter {
     await Promise.all(this.#work);
   }
 
-  /** Rejects if another server has continued the repository. An idle server writes no point that would show it. */
+  /**
+   * Rejects if another server has continued the repository. Writing a point checks that too, but an idle
+   * server writes none.
+   */
   checkNotReplaced(): Promise<void> {
     const number = (this.head?.summary.number ?? 0) + 1;
     return this.#checkNotReplaced({ number, timeline: this.#parts.source.timeline() });
@@ -119,7 +125,8 @@ export class PointWriter {
 
   /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See `Point.isFinal`. */
   async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
-    // The work is registered before the cut, so that no removal after the cut can miss it.
+    // Register the work before the cut. Otherwise content could be removed after the cut, without waiting for
+    // its copy.
     const background: Promise<unknown>[] = [];
     const written = Promise.resolve().then(() =>
       this.#write(withSnapshot, isFinal, (work) => {
@@ -174,13 +181,16 @@ export class PointWriter {
     const published = await this.#publish(archive, { ...point, content });
     if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
-      void inBackground(this.#writeSnapshot(point, instant).then((made) => this.#copyContentOf(made)));
+      void inBackground(
+        this.#writeSnapshot(point, instant).then((snapshot) => this.#copyContentOf(snapshot)),
+      );
     return published.summary;
   }
 
   /**
-   * HSMs are backed up after the cut, so they have every key that the rows name. A password is stored before the HSMs
-   * get it, so the cut is repeated if one was stored in between.
+   * Reads rows and journal at one instant, and then backs up the HSMs. In that order, the images have every
+   * key that the rows name. If a key store's password changes in between, the rows could lack the password
+   * that the images expect, so the cut is repeated.
    */
   async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
     const { source, repository } = this.#parts;
@@ -225,12 +235,15 @@ export class PointWriter {
     }
   }
 
-  /** A lone snapshot has none: the HSMs on other machines outlast the server, and a tenant could not restore from it. */
+  /**
+   * Copies the images of HSMs on other machines. A lone snapshot skips them: those HSMs survive the loss of
+   * the server, and a tenant could not restore from it.
+   */
   async #takeRemoteImages(number: number): Promise<Point['clusters']> {
     const { source, repository, isLone } = this.#parts;
     if (isLone) return [];
-    // The image of a lost machine cannot be made again, so it outlasts a rotation of the seal. The head is then not
-    // authentic, but the tenant's secrets authenticate an image.
+    // Keep these images across a rotation of the seal, because that of a lost machine cannot be made again.
+    // The head cannot be authenticated then, but the tenant's secrets authenticate each image.
     const known = this.head?.summary.clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
     return source.clusters.takeRemote(known ?? [], async (image, bytes) => {
       const copy = numberedName('clusters', number, image.backupId);
@@ -294,14 +307,18 @@ export class PointWriter {
     );
   }
 
-  /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
+  /**
+   * Rejects with code `behind` if another server has written this point. A plain failure would count as an
+   * outage, and this server would keep acknowledging changes.
+   */
   async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
     const { repository, source } = this.#parts;
     const name = pointName(number);
     if ((await repository.size(name)) === undefined) return;
     const { summary } = await openAuthentic<Point>(repository, name, source);
     if (summary.timeline === timeline) return;
-    // It takes no seal to copy a point from a former repository, so that must not cause a lasting hold.
+    // An attacker without the seal can copy a point from a former repository, so that must not cause a
+    // lasting hold.
     if (summary.repository !== this.#parts.id)
       throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
@@ -309,13 +326,14 @@ export class PointWriter {
 
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
-    // The disk may have been exchanged, or another server may have continued and pruned the repository.
+    // Check that the previous point is still there. The disk may have been swapped, or another server may
+    // have continued and pruned the repository.
     if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
     await this.#checkNotReplaced(point);
     const summary = withPending(point, this.#pending);
     this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
-    // No later point names the newest one, so only this file shows its loss.
+    // A missing point is normally detected through its successor. The newest has none, so record its number.
     await putFile(repository, endName(point.number), '');
     await repository.removeEndsBefore(point.number);
     return this.head;

@@ -66,14 +66,19 @@ export async function requireSoleWriter(
 }
 
 export class Pruner {
-  /** The writer MUST use this access, so that a copy is not removed just as a new point comes to rely on it. */
+  /** The writer MUST use this access. It records which copies new points use, so that pruning keeps those. */
   readonly repository: RepositoryAccess;
-  /** Journal segments that were read once. Each snapshot names all of them again. */
+  /**
+   * The journal segments whose hashes were checked. Every snapshot names them again, and one check is enough.
+   */
   readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
   readonly #listBases: () => Promise<ReadonlySet<string>>;
 
-  /** `listBases` returns the ids of the captures that the server has now. The differences from them are kept. */
+  /**
+   * `listBases` returns the ids of the server's current captures. The differential captures based on them are
+   * kept.
+   */
   constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>) {
     this.#listBases = listBases;
     this.repository = {
@@ -91,7 +96,7 @@ export class Pruner {
     const content = assertDefined(kept.content ?? undefined, 'content index');
     const images = kept.clusters.map(({ copy }) => copy);
     const own = [pointName(kept.number), snapshotName(kept), content, rangesName(content)];
-    // The snapshot is about to become the only way to restore.
+    // Check the snapshot first, because it is about to become the only way to restore.
     for (const name of own) await checkArchive(repository, name);
     for (const name of images) await readCopy(repository, name);
     await this.#checkCopies(kept, content);
@@ -99,7 +104,8 @@ export class Pruner {
     await repository.removePointsBefore(kept);
     this.#used = new Set();
     try {
-      // Earlier copies are in an index after this, and later ones add themselves.
+      // After this wait, every earlier copy is in an index. Later copies are added to `#used` as they are
+      // made.
       await writer.copied();
       await this.#removeUnused(this.#used, content, writer);
     } finally {
@@ -107,7 +113,11 @@ export class Pruner {
     }
   }
 
-  /** Older points have a second copy of the journal, so its hashes are checked. Reading all objects would take too long. */
+  /**
+   * Checks the copies that a snapshot needs. The journal's segments are read in full, because pruning removes
+   * the points that have a second copy of them. Objects are only checked to exist, because reading them all
+   * would take too long.
+   */
   async #checkCopies({ segments }: Point, index: string): Promise<void> {
     const { repository } = this;
     for (const name of segments.map(copyName)) {

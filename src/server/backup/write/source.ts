@@ -61,13 +61,17 @@ export interface JournalRange {
 }
 
 /**
- * Rows and journal at one instant. An entry in the journal has its change in the rows, and a change in the rows has its
- * event in the journal or among the unnumbered events. The journal can still be read after the cut is closed.
+ * The rows and the journal at one instant. The two agree: the rows have the change of every entry, and every
+ * change has its event, either in the journal or among the unnumbered events. The journal can still be read
+ * after the cut is closed.
  */
 export interface Instant {
   readonly cut: StoreCut;
   readonly unnumbered: readonly EncodedEvent[];
-  /** Whether a repair has replaced entries of which earlier points may have the bytes, so that they cannot be continued. */
+  /**
+   * Whether a repair has replaced entries that earlier points may contain. If so, the next point needs a
+   * snapshot.
+   */
   readonly isRepaired: boolean;
   readonly extent: Point['journal'] & { readonly closed: readonly { readonly first: number }[] };
   /** Yields the journal's bytes after an earlier extent, or else those of its last segment. */
@@ -82,7 +86,10 @@ export const closedSegments = ({ closed }: Pick<Instant['extent'], 'closed'>) =>
     KINDS.map((kind) => ({ first, kind, path: segmentPath(JOURNAL_FOLDER, first, kind) })),
   );
 
-/** Writes the unnumbered events and the rows that changed after `since`, or all rows. Reports those that may name files. */
+/**
+ * Writes the unnumbered events, and the rows that changed after `since`. Without `since`, it writes all rows.
+ * It calls `withFiles` for each row that may name files.
+ */
 export async function writeRows(
   archive: ArchiveWriter,
   source: BackupSource,

@@ -1,4 +1,9 @@
-/** Keeps the journal of a lost server out of its successor's snapshots. Segments are named only by their first index. */
+/**
+ * Keeps the journal of a lost server out of its successor's snapshots.
+ *
+ * A segment's name has only its first index. A lost server may have copied segments after its last point, and
+ * its successor has other events at those indexes. Reusing those copies would mix two histories.
+ */
 
 import { changedPoints } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
@@ -8,7 +13,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';
 import { closedSegments, type Instant } from './source.ts';
 
-/** A lost server may have copied segments after its last point. Its successor has other events under those names. */
+/** Removes the copies of segments that were not yet closed at `head`. */
 export async function removeStaleSegments(
   repository: RepositoryAccess,
   { extent }: Instant,
@@ -26,7 +31,10 @@ export async function removeStaleSegments(
   await repository.removeCopies(stale, { requireSoleWriter });
 }
 
-/** A former leader may have published `head` just after its successor had taken the segments of its snapshot for stale. */
+/**
+ * Copies the segments that `head` needs again. A former leader may have published that point just after its
+ * successor had removed them as stale.
+ */
 export async function recopySegments(
   repository: RepositoryAccess,
   instant: Instant,

@@ -110,7 +110,7 @@ test('points are applied only if they are whole, and the database has nothing th
   );
 });
 
-test('a point with a decision that the database lacks is not left behind', async (t) => {
+test('a point is not skipped if the database lacks one of its changes to keys or rights', async (t) => {
   const { roll, point, source, save } = await fallBehind(t);
   await source.journal.append(event({ name: ROWS_CHANGED, type: 'LockholmEvent' }));
   await save(false);
@@ -118,7 +118,7 @@ test('a point with a decision that the database lacks is not left behind', async
   assert.equal(await mayLeave(later, await findMissed(later)), false);
 });
 
-test('of two databases only one claims the repository, and the other cannot leave that claim behind', async (t) => {
+test('only one of two databases can claim the repository, and the other cannot skip that claim', async (t) => {
   const { roll, point } = await fallBehind(t);
   assert.equal(await mayLeave(roll, await findMissed(roll)), true);
   await claimRepository(roll);
@@ -128,7 +128,7 @@ test('of two databases only one claims the repository, and the other cannot leav
   assert.equal(await mayLeave(claimed, await findMissed(claimed)), false);
 });
 
-test('a point that is forged, exchanged or of another timeline is not rolled to, and a drill never rolls', async (t) => {
+test('a database is not rolled forward to a forged, swapped or foreign point, or if it is a drill', async (t) => {
   const { repository: files, source, newest } = (await fallBehind(t)).roll;
   const parts = { repository: { files } } as ReconcilerParts;
   const rolls = async (state: object, point = newest) =>
@@ -165,7 +165,7 @@ test('an emptied database holds a node that has used it, but not one whose folde
   }
 });
 
-test('a choice outlasts an outage, and one that is impossible is dropped without a restore', async (t) => {
+test('a recovery resumes after an outage, and an impossible one is dropped without a restore', async (t) => {
   const data = await temporaryFolder(t);
   const choice = { id: 'choice', way: 'keep' } as const;
   await writeFile(choicePath(data), JSON.stringify(choice));
@@ -184,7 +184,7 @@ test('a hold survives a power cut, and keeps the time of the state that was foun
   assert.equal((await readPendingRestore(folder))?.time, 1000);
 });
 
-test('a held server is refused whatever its repository says, if possible with the point to roll to', async () => {
+test('a held server is always refused, and the error names the point to roll to if there is one', async () => {
   await assert.rejects(refuseHeld(Promise.resolve()), /was found behind/);
   await assert.rejects(refuseHeld(Promise.reject(new Error('outage'))), /was found behind/);
   await assert.rejects(refuseHeld(Promise.reject(new BackupError('behind', 'point 3'))), /point 3/);

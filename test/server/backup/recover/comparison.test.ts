@@ -21,7 +21,7 @@ import { until } from '../site.ts';
 
 const ignore = () => undefined;
 
-test('nothing is destroyed until the repository has answered, and a later outage delays nothing', async (t) => {
+test('nothing is destroyed until the repository has been compared, and a later outage causes no delay', async (t) => {
   const { source, rows, file } = await setUp(t);
   const [{ clock }, path, away] = [source, file('.'), file('../away')];
   await using closing = new AsyncDisposableStack();
@@ -110,7 +110,7 @@ test('a copy elsewhere that runs for a week leaves the last point of the origina
   assert.ok((await firstRetained(folder)) > 1);
 });
 
-test('a server that is behind a repository takes it for its own only if it has written to it', async (t) => {
+test('a server that is behind a repository treats it as its own only if it has written to it', async (t) => {
   const { source, rows, folder, file, open, change } = await setUp(t);
   await change();
   const { pruner, save } = await open();
@@ -134,7 +134,7 @@ test('a server that is behind a repository takes it for its own only if it has w
   await assert.rejects(readOwnHead(folder, behind), { isProven: true });
 });
 
-test('a restored server is replaced by its successor, but not by a point from before its own or from elsewhere', async (t) => {
+test('a restored server counts as replaced by a point of its successor, but not by an older or foreign point', async (t) => {
   const { source, rows, folder, file, open, change } = await setUp(t);
   const { pruner, writer } = await open();
   await writer.write(false);
@@ -203,7 +203,7 @@ test('a drill that was promoted on a former repository causes no hold', async (t
   );
 });
 
-test('a point that cannot be authenticated during a rotation of the seal is for the custodians to judge', async (t) => {
+test('if a point cannot be authenticated during a rotation of the seal, the custodians must decide', async (t) => {
   const { source, rows, folder, file, open } = await setUp(t);
   const parts = {
     source: { ...source, rows },
@@ -223,7 +223,7 @@ test('a point that cannot be authenticated during a rotation of the seal is for 
   });
 });
 
-test('replaced data counts as having the HSMs of clusters that have no row', async (t) => {
+test('replaced data is assumed to contain the HSMs of clusters that no longer have a row', async (t) => {
   const { source, rows } = await setUp(t);
   const hsmImages = { 'cluster-attended': false, 'cluster-unattended': true };
   await updateBackup(rows, earlier.id, () => ({ ...earlier, holds: { domainKeys: [1], hsmImages } }));

@@ -136,12 +136,12 @@ test('a node passes an open gate, unless another has yet to complete a restore',
   assert.deepEqual(await attempt(), { is: 'waiting' });
 });
 
-test('a late node that misses a decision closes the gate again', async (t) => {
+test('a late node closes the gate again if the database has lost a change to a key or a right', async (t) => {
   await assertHeld((await atGate(t)).attempt({ lost: LOST_DECISION }), /lost changes to keys or rights/);
 });
 
 for (const wasServing of [true, false])
-  test(`a late node that misses events notes a gap, and ${wasServing ? 'accepts the loss if it was serving' : 'no more if it may be a copy'}`, async (t) => {
+  test(`a late node records a gap if the database has lost events, and ${wasServing ? 'accepts the loss if it was serving' : 'does not accept the loss if it may be a copy'}`, async (t) => {
     const { attempt, head } = await atGate(t);
     const added = wasServing ? 1 : 0;
     assert.partialDeepStrictEqual(await attempt({ lost: LOST_EVENT, own: { wasServing } }), {
@@ -151,7 +151,7 @@ for (const wasServing of [true, false])
     });
   });
 
-test('a closed gate opens without a gap if nothing is lost, and without the repository if all nodes confirm that', async (t) => {
+test('if nothing is lost, the gate opens without a gap, and if all nodes confirm that, the repository is not read', async (t) => {
   const { attempt, files } = await atGate(t);
   const size = t.mock.method(files, 'size');
   await closeGate(database);
@@ -164,7 +164,7 @@ test('a closed gate opens without a gap if nothing is lost, and without the repo
   assert.partialDeepStrictEqual(await attempt(), { is: 'open', gap: null, isIntact: false });
 });
 
-test('a node begins again if the gate opens before its report', async (t) => {
+test('a node retries if the gate opens before its report', async (t) => {
   const { attempt } = await atGate(t);
   await closeGate(database);
   const { paused, reached, resume } = pauseAt(database, 'transaction');
@@ -177,7 +177,7 @@ for (const [what, interfere] of Object.entries({
   'the database is emptied': async (): Promise<void> =>
     void (await database.query('DELETE FROM lockholm.stored_row')),
 }))
-  test(`a node begins again if ${what} while it reads the repository`, async (t) => {
+  test(`a node retries if ${what} while it reads the repository`, async (t) => {
     const { attempt, files } = await atGate(t);
     await closeGate(database);
     const repository = withFaults(files, { list: (folder) => interfere().then(() => files.list(folder)) });
@@ -204,13 +204,13 @@ test('a database is rolled forward only by a node that was serving, and that can
   assert.partialDeepStrictEqual(await attempt(), { is: 'open', gap: { isRolledForward: true } });
 });
 
-test('a point that cannot be applied is not left behind', async (t) => {
+test('a point that cannot be applied is not skipped', async (t) => {
   const { attempt, fallBehind } = await atGate(t);
   await fallBehind({ journal: { size: 100 } });
   await assertHeld(attempt(), /cannot be rolled forward: .* lacks entries/);
 });
 
-test('a wrong seal, a failed engine and a forged row each stop a node, but a later state in its engines does not', async (t) => {
+test('a wrong seal, a failed engine or a forged row stops a node, but a later domain state in its engines does not', async (t) => {
   const { attempt, engine } = await atGate(t);
   engine.loadDomain = () => Promise.reject(new EngineError('wrong-token', 'refused'));
   await assert.rejects(attempt(), { code: 'wrong-seal' });
@@ -228,7 +228,7 @@ test('a node without a repository does not warn that it cannot be read', async (
   assert.equal(warn.mock.callCount(), 0);
 });
 
-test('a choice is refused without a point to roll to, while nodes run, and for a second time', async (t) => {
+test('a recovery is refused if there is no point to roll to, if nodes are running, or if it was run before', async (t) => {
   const { choose } = await atGate(t);
   await assert.rejects(choose('forward'), /has no point of this server/);
   await put(nodeTable.name, NODE, { seen: 0 });

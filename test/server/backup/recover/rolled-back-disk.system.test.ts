@@ -25,7 +25,7 @@ import { Ledger } from './site.ts';
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rolled-back-'));
 after(() => rmSync(folder, { recursive: true }));
 
-test('it is held, and one command rolls it forward', async () => {
+test('the server is held, and one command rolls it forward', async () => {
   await using started = new AsyncDisposableStack();
   const [data, snapshot, repository] = [
     join(folder, 'data'),
@@ -107,7 +107,7 @@ test('a new repository does not end the hold, and keeping the state suspends all
   assert.ok(!isHeld(data), 'a start with the former repository stores no hold');
 });
 
-test('if it has made changes of its own meanwhile, the accounts stay suspended', async () => {
+test('if the server has made changes of its own meanwhile, the accounts stay suspended', async () => {
   await using started = new AsyncDisposableStack();
   const data = join(folder, 'diverged');
   const alone = await startProcess({ data });
@@ -120,7 +120,7 @@ test('if it has made changes of its own meanwhile, the accounts stay suspended',
   assert.match(stdout, /later changes are lost/);
 });
 
-test('after a copy has run on another machine, one command returns the original with the work of both', async () => {
+test('after a copy has run on another machine, one command brings the original back with the changes of both', async () => {
   await using started = new AsyncDisposableStack();
   const [original, copy, off, repository] = [
     join(folder, 'original'),

@@ -102,7 +102,7 @@ test('a kill at each stage of rolling forward is survived', async () => {
   await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored'));
 });
 
-test('a failover that loses only events needs no person, although the repository is away', async () => {
+test('a failover that loses only events needs no operator, even if the repository is unavailable', async () => {
   await ledger.round(kms);
   const points = () => readdirSync(join(site.repository, 'points')).length;
   const standby = await site.crashLosingOnlyEvents(async () => {

@@ -64,7 +64,7 @@ test('a lost revocation holds the server, also for a new node, until the custodi
   await assert.rejects(revived.describeKey({ KeyId }), /suspended/);
 });
 
-test('the id of an earlier recovery cannot be used again, which would suspend no account', async () => {
+test('the id of an earlier recovery cannot be reused to avoid the suspension of accounts', async () => {
   await newcomer?.stop();
   const data = join(site.folder, 'newcomer');
   const [restore] = await sql<{ id: string }>(site.url, 'SELECT id FROM lockholm.restore');
