@@ -3,14 +3,14 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { JsonObject } from '../../../src/base/text/json.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
+import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
 import {
   type Body,
   type Envelope,
   leafHash,
   parseBody,
   parseEnvelope,
-} from '../../../src/server/platform/audit/entry.ts';
-import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
+} from '../../../src/verify/log/entry.ts';
 import { type CounterReport, checkCounters } from '../../server/platform/audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';

@@ -2,9 +2,10 @@
  * Stores a gap in the database's head until a node has journalled it. The gap has a MAC. Otherwise an
  * attacker who can write to the database could change its times.
  */
+
+import { entryTime } from '../../../verify/log/entry.ts';
 import type { Gap } from '../../log/history/gaps.ts';
 import type { StoredHistory } from '../../log/history/history.ts';
-import { entryTime } from '../../platform/audit/entry.ts';
 import { macFacts, macOf } from '../../platform/audit/journal/format.ts';
 import type { LogParts } from '../../platform/audit/journal/head.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';

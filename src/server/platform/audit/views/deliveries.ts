@@ -7,8 +7,10 @@
  * grouped by topic, such as the ARN of a key. If entries were lost before they were read, it records an
  * unknown holder, so that the report does not conclude that nothing was delivered.
  */
+
+import { type Body, parseBody } from '../../../../verify/log/entry.ts';
 import type { JournalEntry } from '../contract.ts';
-import { type Body, type EntryFacts, parseBody } from '../entry.ts';
+import type { EntryFacts } from '../entry-facts.ts';
 import type { Put, Reducer } from '../follower/fold.ts';
 import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 
