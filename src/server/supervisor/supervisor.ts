@@ -1,6 +1,10 @@
 /**
- * The main process of `lockholm serve`: starts engines and front as siblings, connects them by pairs of sockets,
- * restarts those that end, and stops everything in order. No request passes through it.
+ * The main process of `lockholm serve`. It has the root key, which must stay out of the process that parses
+ * clients' requests. So no request passes through it.
+ *
+ * It starts the front and the engines as separate processes, and the hosts of HSMs and volumes when the front
+ * asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop, the front
+ * goes first, because it needs the others to answer its pending requests and to complete the backup.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
