@@ -33,7 +33,8 @@ export async function registerCommands(
 
 async function registerGroup(program: Command, table: CommandTable, name: string): Promise<void> {
   await table.get(name)?.(program);
-  const group = program.commands.find((command) => command.name() === name);
+  // A group has no arguments or options of its own.
+  const group = program.commands.find((command) => command.name() === name) as Command | undefined;
   for (const [words, register] of table) if (group && words.startsWith(`${name} `)) await register(group);
 }
 

@@ -1,34 +1,25 @@
 /** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
+
 import type { Command } from 'commander';
 import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';
-import { type RequestOptions, withRequestOptions } from './custodians/request.ts';
+import { withRequestOptions } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
+import { withDataFolder } from './program.ts';
 import { findHoldStep } from './recover/holds.ts';
-import { type Decisions, findSteps, type Step } from './recover/steps.ts';
-
-interface Options extends RequestOptions, Decisions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-  readonly keep?: boolean;
-}
+import { addDecisionOptions, findSteps, type Step } from './recover/steps.ts';
 
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program
     .command('recover')
     .summary('say what a server has lost, and bring it back into service')
     .description('say what a server has lost or refuses, and bring it back into service')
-    .option('--yes', 'do what is shown; without this, it is only shown')
-    .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
-    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
-    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it');
-  withRequestOptions(command)
+    .option('--yes', 'do what is shown; without this, it is only shown');
+  const withOwn = withRequestOptions(addDecisionOptions(command))
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
-  addSealOptions(addBucketOptions(command, settings), settings).action(
-    async (options: Options, self: Command) => {
+  addSealOptions(addBucketOptions(withDataFolder(withOwn), settings), settings).action(
+    async (options, self) => {
       const { data, json, yes, keep = false } = options;
       const shown: Step[] = [];
       const show = (step: Step): void => {

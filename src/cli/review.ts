@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { isoTime } from '../base/aws/operator-shapes.ts';
 import { isReviewOverdue, needsReview } from '../server/platform/service/custodians/actions.ts';
-import type { ApprovedAction, Review } from '../verify/approvals/actions.ts';
+import type { ApprovedAction } from '../verify/approvals/actions.ts';
 import type { SignedFile } from '../verify/approvals/signed-file.ts';
 import { createFile } from './custodians/files.ts';
 import { showFile } from './custodians/request.ts';
@@ -9,35 +9,33 @@ import { fetchCustodians } from './custodians/show.ts';
 import { signFile } from './custodians/sign.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { print, printJson, printNotice, printTable } from './output.ts';
 import { addServerOptions } from './program.ts';
 
-interface Options extends Partial<Pick<Review, 'verdict' | 'note'>> {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly all?: boolean;
-  readonly key?: string;
-  readonly finding?: string;
-  readonly yes?: boolean;
-}
+const defineCommand = (program: Command) =>
+  addServerOptions(
+    program
+      .command('review')
+      .description('list the approved actions that await review, show one, or sign a finding on it')
+      .argument('[action]', 'its id')
+      .option('--all', 'list reviewed actions too')
+      .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
+      .option('--note <text>', 'what you checked; the affected tenants read it')
+      .option('--key <file>', 'sign the finding with this SSH key, and record it')
+      .addOption(
+        new Option(
+          '--finding <file>',
+          'write it to this file, or - for stdout, to sign it elsewhere',
+        ).conflicts('key'),
+      )
+      .option('--yes', 'do not ask'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
 
 export function registerReview(program: Command): void {
-  const command = program
-    .command('review')
-    .description('list the approved actions that await review, show one, or sign a finding on it')
-    .argument('[action]', 'its id')
-    .option('--all', 'list reviewed actions too')
-    .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
-    .option('--note <text>', 'what you checked; the affected tenants read it')
-    .option('--key <file>', 'sign the finding with this SSH key, and record it')
-    .addOption(
-      new Option(
-        '--finding <file>',
-        'write it to this file, or - for stdout, to sign it elsewhere',
-      ).conflicts('key'),
-    )
-    .option('--yes', 'do not ask');
-  addServerOptions(command).action(async (id: string | undefined, options: Options) => {
+  defineCommand(program).action(async (id, options) => {
     const { data, json, all, verdict, note, key, finding } = options;
     const actions = (await fetchCustodians(data))?.actions ?? [];
     const isReading = (verdict ?? note ?? key ?? finding) === undefined;

@@ -5,7 +5,7 @@ import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ResumeFacts } from '../../server/backup/operations/resume-account.ts';
 import { describeLaterCalls } from '../../server/backup/restore/later-calls.ts';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
@@ -13,34 +13,26 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options extends RequestOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly yes?: boolean;
-}
-
 export function registerResume(account: Command): void {
   const command = account
     .command('resume')
     .argument('<account>', ACCOUNT_HELP)
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
-  addServerOptions(withRequestOptions(command)).action(
-    async (AccountId: string, { data, json, yes, ...options }: Options) => {
-      const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
-      const show = json || options.request ? printNotice : print;
-      show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
-      for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
-      if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
-      for (const line of facts.Overdue) show(`  ${line}`);
-      if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
-      if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
-        throw new Failure('The account stays suspended.');
-      await callOperator(data, 'ResumeAccount', { AccountId });
-      if (json) printJson(facts);
-      else print(`Account ${AccountId} is resumed.`);
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
+    const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+    const show = json || options.request ? printNotice : print;
+    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
+    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
+    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
+    for (const line of facts.Overdue) show(`  ${line}`);
+    if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
+    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+      throw new Failure('The account stays suspended.');
+    await callOperator(data, 'ResumeAccount', { AccountId });
+    if (json) printJson(facts);
+    else print(`Account ${AccountId} is resumed.`);
+  });
 }
 
 async function* laterCalls(

@@ -8,22 +8,16 @@ import { type JournalEntry, JournalError } from '../../server/platform/audit/con
 import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { isRowsChanged } from '../../server/platform/audit/fresh-rows/entries.ts';
 import { parseEvent } from '../../verify/log/entry.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { addServerOptions } from '../program.ts';
 import { readFromCursor } from './cursor.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { lastEntries, readJournal } from './journal.ts';
 import { eventLine } from './line.ts';
 import { TenantLog } from './tenant-log.ts';
-
-export interface TailOptions extends FilterOptions, ProfileOptions {
-  readonly json?: boolean;
-  readonly follow?: boolean;
-  readonly limit?: string;
-  readonly cursor?: string;
-}
 
 export interface Output {
   /** Returns false if the caller should wait for `drain`. */
@@ -34,29 +28,37 @@ export interface Output {
 
 const LIMIT = 20;
 
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      audit
+        .command('tail')
+        .description(`show the last events: ${LIMIT}, or all since a time`)
+        .option('-f, --follow', 'continue with new events until interrupted')
+        .option('-n, --limit <count>', 'show at most this many events, the last ones')
+        .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
+        .option('--until <time>', 'the end of the period, in the same form as --since')
+        .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
+        .option('--account <account>', 'only events of this account')
+        .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
+        .option('--event <name>', 'events of this name, such as Decrypt')
+        .option(
+          '--operator-credential <id>',
+          'calls with this operator-created access key, or with credentials derived from it',
+        )
+        .addOption(
+          new Option(
+            '--cursor <file>',
+            'show all events after the position in this file, and update it',
+          ).conflicts(['limit', 'since', 'until', 'day', 'key']),
+        ),
+    ),
+  );
+
+export type TailOptions = OptionsOf<typeof defineCommand, keyof FilterOptions>;
+
 export function registerTail(audit: Command): void {
-  const command = audit
-    .command('tail')
-    .description(`show the last events: ${LIMIT}, or all since a time`)
-    .option('-f, --follow', 'continue with new events until interrupted')
-    .option('-n, --limit <count>', 'show at most this many events, the last ones')
-    .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
-    .option('--until <time>', 'the end of the period, in the same form as --since')
-    .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
-    .option('--account <account>', 'only events of this account')
-    .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
-    .option('--event <name>', 'events of this name, such as Decrypt')
-    .option(
-      '--operator-credential <id>',
-      'calls with this operator-created access key, or with credentials derived from it',
-    )
-    .addOption(
-      new Option(
-        '--cursor <file>',
-        'show all events after the position in this file, and update it',
-      ).conflicts(['limit', 'since', 'until', 'day', 'key']),
-    );
-  addServerOptions(addProfileOptions(command)).action(async (options: TailOptions) => {
+  defineCommand(audit).action(async (options) => {
     const interrupt = new AbortController();
     process.once('SIGINT', () => interrupt.abort());
     if (options.cursor !== undefined) process.once('SIGTERM', () => interrupt.abort());

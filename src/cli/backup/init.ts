@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path';
-import type { Command } from 'commander';
+import type { Command, CommandUnknownOpts } from 'commander';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
 import { newBackupId } from '../../server/backup/record.ts';
 import { initBucketRepository } from '../../server/backup/repository/bucket.ts';
@@ -11,7 +11,7 @@ import { parsePath } from '../path-argument.ts';
 import { addBucketOptions, type BackupSettings, openClient, repeatedFlags, settingFlags } from './bucket.ts';
 
 /** If root runs the command for a server of another user, returns that user, who must be able to use the repository. */
-function findServerUser(command: Command, settings: BackupSettings) {
+function findServerUser(command: CommandUnknownOpts, settings: BackupSettings) {
   if (process.geteuid?.() !== 0) return undefined;
   const config = process.env.LOCKHOLM_CONFIG ?? findInstalledFile();
   return findOtherOwner(dirname(settings.seal({ ...(config && { config }), ...settingFlags(command) })));
@@ -25,7 +25,7 @@ export function registerInit(backup: Command, settings: BackupSettings): void {
       parsePath,
     )
     .description('create a repository for continuous backup')
-    .action(async (given: string, _: unknown, self: Command) => {
+    .action(async (given, _, self) => {
       const id = newBackupId(Date.now());
       const client = isBucketUrl(given) ? openClient(given, self, settings) : undefined;
       const path = client?.url ?? resolve(given);

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { KEY_HELP, parseKeyArgument } from '../key/alias.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
@@ -10,12 +10,10 @@ export function registerReset(policy: Command): void {
     .command('reset')
     .description('restore the default policy of a key whose policy no principal can change')
     .argument('<key>', KEY_HELP, parseKeyArgument);
-  addServerOptions(withRequestOptions(command)).action(
-    async (Key: string, { data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
-      if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
-      const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
-      if (json) printJson(reset);
-      else print(`${reset.KeyArn} has the default policy. Its account sees that in its audit log.`);
-    },
-  );
+  addServerOptions(withRequestOptions(command)).action(async (Key, { data, json, ...options }) => {
+    if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
+    const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
+    if (json) printJson(reset);
+    else print(`${reset.KeyArn} has the default policy. Its account sees that in its audit log.`);
+  });
 }

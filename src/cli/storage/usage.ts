@@ -5,26 +5,18 @@ import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { readableSize } from '../progress.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly recount?: boolean;
-}
-
 export function registerUsage(storage: Command): void {
   const command = storage
     .command('usage')
     .description('show what each account and each S3 bucket holds, and the limits of accounts')
     .argument('[account]', 'twelve digits (default: all accounts)')
     .option('--recount', 'count all rows first, in case the database was changed from outside');
-  addServerOptions(command).action(
-    async (AccountId: string | undefined, { data, json, recount }: Options) => {
-      if (recount) await callOperator(data, 'RecountStorage', {});
-      const found = await callOperator(data, 'GetStorageUsage', { AccountId });
-      if (json) printJson(found);
-      else show(found);
-    },
-  );
+  addServerOptions(command).action(async (AccountId, { data, json, recount }) => {
+    if (recount) await callOperator(data, 'RecountStorage', {});
+    const found = await callOperator(data, 'GetStorageUsage', { AccountId });
+    if (json) printJson(found);
+    else show(found);
+  });
 }
 
 function show({ Accounts }: StorageUsage): void {

@@ -10,59 +10,58 @@ import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-princi
 import { parseKeyArgument } from '../key/alias.ts';
 import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../options.ts';
 import { print } from '../output.ts';
-import { addTaskOptions, finishTask, showStep, type TaskOptions } from '../task.ts';
+import { addTaskOptions, finishTask, showStep } from '../task.ts';
 import { createKeyCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
 const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT'], none: [] } as const;
 
-export interface KeyOptions {
-  readonly key?: string;
-  readonly keyStore?: string;
-  readonly usage?: keyof typeof usages;
-}
-
-export const addKeyOptions = (command: Command): Command =>
+export const addKeyOptions = optionGroup((command) =>
   command
     .option('--key-store <name>', 'keep the new key in the HSMs of this key store')
     .addOption(
       new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy')
         .argParser(parseKeyArgument)
         .conflicts('keyStore'),
-    );
+    ),
+);
+
+const addUsageOption = optionGroup((command) =>
+  command.addOption(
+    new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(namesOf(usages)),
+  ),
+);
+
+type KeyOptions = OptionsOf<typeof addKeyOptions> & OptionsOf<typeof addUsageOption>;
 
 export function registerKeys(group: Command): void {
   const add = group
     .command('add-key')
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name by which AWS knows the key', parseName)
-    .description('add a key to a proxy, or change its usage')
-    .addOption(
-      new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(Object.keys(usages)),
-    );
-  addTaskOptions(addKeyOptions(add)).action(
-    async (Name: string, name: string, options: TaskOptions & KeyOptions) => {
-      const api = await ApiClient.open(options);
-      const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
-      const key = await exposeKey(api, before, name, options);
-      const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
-      const next =
-        key.Usage.length === 2
-          ? [
-              'If AWS has no key for it yet, run these with your AWS credentials:',
-              ...createKeyCommands(Name, name),
-            ]
-          : [];
-      await finishTask(options, { data: key, text: [text, ...next].join('\n'), subject: key.KeyArn });
-    },
-  );
+    .description('add a key to a proxy, or change its usage');
+  addTaskOptions(addKeyOptions(addUsageOption(add))).action(async (Name, name, options) => {
+    const api = await ApiClient.open(options);
+    const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
+    const key = await exposeKey(api, before, name, options);
+    const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
+    const next =
+      key.Usage.length === 2
+        ? [
+            'If AWS has no key for it yet, run these with your AWS credentials:',
+            ...createKeyCommands(Name, name),
+          ]
+        : [];
+    await finishTask(options, { data: key, text: [text, ...next].join('\n'), subject: key.KeyArn });
+  });
   const remove = group
     .command('remove-key')
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name of the key in the proxy')
     .description('stop exposing a key; the KMS key stays');
-  addTaskOptions(remove).action(async (Name: string, KeyName: string, options: TaskOptions) => {
+  addTaskOptions(remove).action(async (Name, KeyName, options) => {
     await (await ApiClient.open(options)).call(xks, 'DeleteExternalKey', { Name, KeyName });
     if (!options.json) print(`The proxy ${Name} no longer exposes ${KeyName}. The KMS key was not changed.`);
   });

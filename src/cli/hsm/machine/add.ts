@@ -11,20 +11,12 @@ import { addressText } from '../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
 import type { RunningHost } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient, ApiFailure } from '../../api-client.ts';
-import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
 import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import { ignoreError } from '../../task.ts';
-
-export interface AddOptions extends ProfileOptions {
-  readonly listen?: string;
-  readonly address?: string;
-  readonly zones?: string;
-  readonly provider?: string;
-  readonly providerLaw?: string;
-}
+import type { AddOptions } from './options.ts';
 
 /** The steps of `--restore` around the addition of the machine. */
 export interface Replacement {

@@ -25,7 +25,7 @@ async function setUp(t: TestContext) {
       return true;
     };
     await auditTail(
-      { data, cursor, json: true, follow: follow !== undefined },
+      { data, cursor, json: true, ...(follow && { follow: true }) },
       { write, once() {} },
       follow ?? t.signal,
     );
