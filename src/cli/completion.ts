@@ -1,5 +1,5 @@
 /** Shell completion. The script contains all words, so pressing Tab starts no process. */
-import type { Command } from 'commander';
+import type { Command, CommandUnknownOpts } from 'commander';
 import { print } from './output.ts';
 
 /** `loadAll` returns a program with every command. */
@@ -11,7 +11,7 @@ export function registerCompletion(admin: Command, loadAll: () => Promise<Comman
 }
 
 /** Returns a branch of a `case` statement for `command`, and for each command below it. */
-function branchesOf(command: Command, words: string): readonly string[] {
+function branchesOf(command: CommandUnknownOpts, words: string): readonly string[] {
   const help = command.createHelp();
   const below = help.visibleCommands(command);
   const flags = [...command.options.flatMap(({ long }) => long ?? []), '--help'];

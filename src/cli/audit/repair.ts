@@ -22,18 +22,12 @@ import { JournalFiles } from '../../server/platform/audit/journal/read-files.ts'
 import { lockholmEvent } from '../../server/platform/audit/lockholm-event.ts';
 import { ENTRY_LOST } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 import { readJournal } from './journal.ts';
 import { openStoredLog } from './stored-log.ts';
-
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly from?: string;
-  readonly yes?: boolean;
-}
 
 /** The entries of a segment. `end` is the first index of the next. */
 interface Span {
@@ -41,14 +35,23 @@ interface Span {
   readonly end: number;
 }
 
+const defineCommand = (audit: Command) =>
+  addServerOptions(
+    audit
+      .command('repair')
+      .argument('[files...]', 'the damaged files; by default all segments are read')
+      .description('keep what is intact in damaged files of the audit log; the server must be stopped')
+      .option(
+        '--from <folder>',
+        'take damaged entries from this data folder, into which a backup was restored',
+      )
+      .option('--yes', 'replace the entries that cannot be recovered with placeholders'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
 export function registerRepair(audit: Command): void {
-  const command = audit
-    .command('repair')
-    .argument('[files...]', 'the damaged files; by default all segments are read')
-    .description('keep what is intact in damaged files of the audit log; the server must be stopped')
-    .option('--from <folder>', 'take damaged entries from this data folder, into which a backup was restored')
-    .option('--yes', 'replace the entries that cannot be recovered with placeholders');
-  addServerOptions(command).action(async (files: readonly string[], options: Options) => {
+  defineCommand(audit).action(async (files, options) => {
     const { data, json } = options;
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);

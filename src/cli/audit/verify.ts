@@ -14,27 +14,15 @@ import { RowError } from '../../server/platform/database/rows-contract.ts';
 import { isOwnEvent, JOURNAL_GAP, parseBody } from '../../verify/log/entry.ts';
 import { parseEntry, verifyEntries } from '../../verify/log/whole-log.ts';
 import { requireCosignatures } from '../../verify/log/witnesses.ts';
-import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../output.ts';
-import { addServerOptions } from '../program.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
 import { EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
-import type { TenantVerifyOptions } from './tenant/verify.ts';
-import { addTrustOptions, parseTrust } from './trust.ts';
-
-export interface VerifyOptions {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly quiet?: boolean;
-  readonly all?: boolean;
-  readonly state?: string;
-  readonly key?: string;
-  readonly witness?: readonly string[];
-}
+import { parseTrust } from './trust.ts';
+import { addVerifyOptions, type VerifyOptions } from './verify-options.ts';
 
 const LIMITS =
   'This does not show that an entry is true, or that everything was logged. A log that was put back or rewritten with its\n' +
@@ -46,30 +34,18 @@ export function registerVerify(audit: Command): void {
     .argument('[export]', 'a file from lockholm audit export, to check instead of a server')
     .description(
       'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong, and with 4 if a tenant’s check is incomplete',
-    )
-    .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
-    .option('--quiet', 'print only failures and warnings')
-    .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
-    .option('--new', 'as a tenant, check only the entries since the last check')
-    .option(
-      '--accept-loss',
-      'as a tenant, accept that entries may be lost: the server began a new log, or they expired unchecked',
-    )
-    .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
-  addTrustOptions(command);
-  addServerOptions(addProfileOptions(command)).action(
-    async (file: string | undefined, options: VerifyOptions & TenantVerifyOptions) => {
-      if (file !== undefined || isTenant(options)) {
-        if (options.all) throw new Failure('--all is for the operator, with --data.', EXIT_USAGE);
-        return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);
-      }
-      if (options.new || options.acceptLoss || options.events)
-        throw new Failure('--new, --accept-loss and --events need --profile or an export.', EXIT_USAGE);
-      const result = await verifyAsOperator(options);
-      if (options.json) printJson(result);
-      else if (!options.quiet) await printResult(result);
-    },
-  );
+    );
+  addVerifyOptions(command).action(async (file, options) => {
+    if (file !== undefined || isTenant(options)) {
+      if (options.all) throw new Failure('--all is for the operator, with --data.', EXIT_USAGE);
+      return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);
+    }
+    if (options.new || options.acceptLoss || options.events)
+      throw new Failure('--new, --accept-loss and --events need --profile or an export.', EXIT_USAGE);
+    const result = await verifyAsOperator(options);
+    if (options.json) printJson(result);
+    else if (!options.quiet) await printResult(result);
+  });
 }
 
 async function verifyAsOperator(options: VerifyOptions) {

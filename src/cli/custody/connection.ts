@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import type { SharedApi } from '../../server/custody/api.ts';
 import type { ExactInput } from '../../server/platform/service/operator/api.ts';
@@ -11,17 +10,16 @@ import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { addServerOptions } from '../program.ts';
 
-export interface CustodyOptions extends ProfileOptions {
-  readonly json?: boolean;
-  readonly stopped?: true;
-}
-
-export const addCustodyOptions = (command: Command): Command =>
+export const addCustodyOptions = optionGroup((command) =>
   addServerOptions(
     addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
-  );
+  ),
+);
+
+export type CustodyOptions = ProfileOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
 
 export async function callCustody<N extends keyof SharedApi, const Given extends object>(
   options: CustodyOptions,

@@ -1,6 +1,7 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
+
 import { readFile } from 'node:fs/promises';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import {
@@ -11,24 +12,20 @@ import {
 } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { fingerprint } from './fingerprint.ts';
 
-export interface Selection {
-  readonly hsm?: readonly HsmAddress[];
-  readonly clusterId?: string;
-  /** The path of the CA certificate. */
-  readonly trustAnchor: string;
+/** Which HSMs to reach, and how to authenticate them. `clusterKey` replaces the pinned fingerprint. */
+export interface Selection extends OptionsOf<typeof addHsmOptions> {
   /** Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key, hexadecimal. */
   readonly identity?: string;
-  /** The fingerprint of the cluster's present key. It replaces the pinned one. */
-  readonly clusterKey?: string;
   /** Set by the commands that end an expiry, and by no option. The cluster's key must then be pinned. */
   readonly allowExpired?: true;
-  readonly data: string;
-  readonly json?: boolean;
 }
+
+const withTrustAnchor = setElsewhere<{ trustAnchor: string }>();
 
 export interface Target {
   readonly address: HsmAddress;
@@ -41,36 +38,42 @@ export interface Target {
 }
 
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
-export const addHsmOptions = (command: Command): Command =>
-  addServerOptions(command)
-    .addOption(
-      new Option('--hsm <host:port>', `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`)
-        .env(HSM_ADDRESSES)
-        .argParser(addAddress),
-    )
-    .addOption(
-      new Option(
-        '--cluster-id <id>',
-        'the expected cluster; without --hsm, the running server supplies its addresses',
-      ).env(HSM_CLUSTER_ID),
-    )
-    .addOption(trustAnchorOption())
-    .addOption(
-      new Option(
-        '--cluster-key <fingerprint>',
-        'accept only this cluster key, and pin it (default: the pinned one)',
+export const addHsmOptions = optionGroup((command) =>
+  withTrustAnchor(
+    addServerOptions(command)
+      .addOption(
+        new Option(
+          '--hsm <host:port>',
+          `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`,
+        )
+          .env(HSM_ADDRESSES)
+          .argParser(addAddress),
       )
-        .env(HSM_CLUSTER_KEY)
-        .argParser(fingerprint),
-    )
-    .addOption(
-      new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
-        'trustAnchor',
+      .addOption(
+        new Option(
+          '--cluster-id <id>',
+          'the expected cluster; without --hsm, the running server supplies its addresses',
+        ).env(HSM_CLUSTER_ID),
+      )
+      .addOption(trustAnchorOption())
+      .addOption(
+        new Option(
+          '--cluster-key <fingerprint>',
+          'accept only this cluster key, and pin it (default: the pinned one)',
+        )
+          .env(HSM_CLUSTER_KEY)
+          .argParser(fingerprint),
+      )
+      .addOption(
+        new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
+          'trustAnchor',
+        ),
       ),
-    );
+  ),
+);
 
 /** Returns the option `--trust-anchor`. */
-export const trustAnchorOption = (): Option =>
+export const trustAnchorOption = () =>
   new Option('--trust-anchor <file>', 'customerCA.crt, of the CA that signed the cluster’s certificate')
     .env(HSM_TRUST_ANCHOR)
     .argParser(parsePath);

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printNotice } from '../output.ts';
@@ -26,24 +26,22 @@ export function registerRemoveStatement(policy: Command): void {
     .argument('<arn>', 'a key, a bucket, or a role for its trust policy')
     .argument('<statements...>', 'the Sid of each, or its position from 0 if it has none')
     .description('remove Allow statements from a policy, and print them');
-  addProfileOptions(addServerOptions(command)).action(
-    async (arn: string, names: string[], options: ProfileOptions) => {
-      const api = await ApiClient.open({ ...options, region: arn.split(':')[3] || options.region });
-      const calls = callsFor(api, arn);
-      const document: Policy = JSON.parse((await calls.read()) ?? '');
-      const all = [document.Statement].flat();
-      const removed = names.flatMap((name) => {
-        const found = all.filter(
-          ({ Sid, Effect }, index) => Effect === 'Allow' && (Sid || String(index)) === name,
-        );
-        if (found.length > 0) return found;
-        throw new Failure(`The policy of ${arn} has no Allow statement ${name}. Nothing was changed.`);
-      });
-      await calls.write({ ...document, Statement: withoutDeletedPrincipals(remaining(all, removed)) });
-      printNotice(`Removed from the policy of ${arn}:`);
-      printJson(removed);
-    },
-  );
+  addProfileOptions(addServerOptions(command)).action(async (arn, names, options) => {
+    const api = await ApiClient.open({ ...options, region: arn.split(':')[3] || options.region });
+    const calls = callsFor(api, arn);
+    const document: Policy = JSON.parse((await calls.read()) ?? '');
+    const all = [document.Statement].flat();
+    const removed = names.flatMap((name) => {
+      const found = all.filter(
+        ({ Sid, Effect }, index) => Effect === 'Allow' && (Sid || String(index)) === name,
+      );
+      if (found.length > 0) return found;
+      throw new Failure(`The policy of ${arn} has no Allow statement ${name}. Nothing was changed.`);
+    });
+    await calls.write({ ...document, Statement: withoutDeletedPrincipals(remaining(all, removed)) });
+    printNotice(`Removed from the policy of ${arn}:`);
+    printJson(removed);
+  });
 }
 
 /** An Allow without a Sid gets one if it moves. Otherwise a repeated command would remove it by its new position. */

@@ -14,25 +14,16 @@ import {
   type Verified,
 } from '../../../verify/tenant/check.ts';
 import { ApiClient } from '../../api-client.ts';
-import type { ProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
-import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
+import { failCheck, parseTrust, UNPINNED } from '../trust.ts';
+import type { VerifyOptions } from '../verify-options.ts';
 import { readEvidence } from './export-file.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
-
-export interface TenantVerifyOptions extends ProfileOptions, TrustOptions {
-  readonly state?: string;
-  readonly new?: true;
-  readonly acceptLoss?: true;
-  readonly events?: true;
-  readonly quiet?: boolean;
-  readonly json?: boolean;
-}
 
 /** The check found nothing wrong, but could not cover everything. */
 const EXIT_LOG_INCOMPLETE = 4;
@@ -58,7 +49,7 @@ const EXPORT_AGAIN = 'The export has no proof for the saved checkpoint. Export a
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
 /** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
-export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
+export async function verifyAsTenant(file: string | undefined, options: VerifyOptions): Promise<void> {
   const trust = parseTrust(options);
   const { path, saved, evidence, accessKeyId, logKey } = await openSource(file, options);
   const line = progressLine();
@@ -100,7 +91,7 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
   if (incomplete.length > 0) throw new Failure(`${unchecked}\n${IF_INCOMPLETE}.`, EXIT_LOG_INCOMPLETE);
 }
 
-async function openSource(file: string | undefined, options: TenantVerifyOptions) {
+async function openSource(file: string | undefined, options: VerifyOptions) {
   if (file !== undefined) {
     const path = options.state === undefined ? undefined : resolve(options.state);
     return {
