@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Command, Help, type Option } from 'commander';
+import { type CommandUnknownOpts as Command, Help, type Option } from 'commander';
 import { assertDefined } from '../../src/base/ids.ts';
 import { settingRows } from '../../src/server/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';

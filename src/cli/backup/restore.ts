@@ -12,6 +12,7 @@ import { connectToStore } from '../../server/platform/database/postgres/connect.
 import { addStoreOptions } from '../database.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { filesBeside } from '../init/layout.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { progressLine, readableSize } from '../progress.ts';
@@ -26,19 +27,10 @@ import {
   repeatedFlags,
   settingFlags,
 } from './bucket.ts';
-import { addObjectOptions, type ObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
+import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
 import { promotionCommands } from './promote.ts';
 
-interface Options extends ObjectOptions {
-  readonly data: string;
-  readonly config?: string;
-  readonly at?: number;
-  readonly volumeData?: string;
-  readonly store?: string;
-  readonly json?: boolean;
-}
-
-export function registerRestore(backup: Command, settings: BackupSettings): void {
+function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
     .argument(
       '<repository>',
@@ -54,7 +46,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
     );
-  addStoreOptions(addObjectOptions(command))
+  return addStoreOptions(addObjectOptions(command))
     .option(
       '--volume-data <folder>',
       'with --store, a new or empty folder that takes the volumes, for a new volume host',
@@ -62,82 +54,87 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     )
     .option('--json', 'print JSON')
     .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
-    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
-    .action(async (folder: string, options: Options, self: Command) => {
-      const { data, at, volumeData, json } = options;
-      const objectBucket = objectBucketOf(options);
-      const { store, storePasswordFile } = settings.store(settingFlags(self));
-      if (volumeData !== undefined && store === null)
-        throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
-      await using closing = new AsyncDisposableStack();
-      const postgres =
-        store === null
-          ? undefined
-          : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
-      const seal = settings.seal(settingFlags(self));
-      const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
-      const repository = client && bucketRepository(client, await openCipher(self, settings));
-      // These load the services, which the other commands do not need.
-      const { restoreBackup } = await import('../../server/backup/restore/restore.ts');
-      const { allTables: tables } = await import('../../server/operator/subsystems.ts');
-      const line = progressLine();
-      let shown = 0;
-      const showLosses = (losses: readonly string[]): void => {
-        for (const loss of losses.slice(shown)) printNotice(`LOST: ${printable(loss)}`);
-        shown = losses.length;
-      };
-      const {
-        pendingRestore,
-        losses,
-        lastComplete,
-        isFinal = false,
-        volumeTimes = {},
-        keepsVolumeHost,
-      } = await restoreBackup({
-        backup: client?.url ?? resolve(folder),
-        repository,
-        data,
-        tables,
-        at,
-        objectBucket,
-        database: postgres?.database,
-        volumeData,
-        // A point in a bucket could not have been read with another seal.
-        ...(client === undefined && { checkSeal: (point: SealedPoint) => checkSeal(self, settings, point) }),
-        progress: (bytes) => line.show(`${readableSize(bytes)} read`),
-        chosen(time, known) {
-          line.end();
-          if (!json) print(`Restoring the state of ${isoTime(time)}. Anything later is not in it.`);
-          showLosses(known);
-        },
-      }).finally(() => line.end());
-      showLosses(losses);
-      if (lastComplete !== undefined)
-        printNotice(`The last point with all its content: --at ${isoTime(lastComplete)}`);
-      const Volumes = Object.entries(volumeTimes).map(([VolumeId, time]) => ({
-        VolumeId,
-        RestoredTo: isoTime(time),
-      }));
-      for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
-        print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
-      if (isFinal && !json) print('The old server was handed over at this point, and left nothing behind.');
-      if (keepsVolumeHost)
-        printNotice(
-          'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
-        );
-      if (json)
-        printJson({
-          BackupId: pendingRestore.backup,
-          Data: data,
-          RestoredTo: isoTime(pendingRestore.time),
-          Rollback: pendingRestore.newestPoint === null,
-          Final: isFinal,
-          Losses: losses,
-          Volumes,
-        });
-      else print(nextSteps({ ...pendingRestore, isFinal }, seal, options, repeatedFlags(self)).join('\n'));
-      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-    });
+    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.');
+}
+
+type Options = OptionsOf<typeof defineCommand>;
+
+export function registerRestore(backup: Command, settings: BackupSettings): void {
+  defineCommand(backup, settings).action(async (folder, options, self) => {
+    const { data, at, volumeData, json } = options;
+    const objectBucket = objectBucketOf(options);
+    const { store, storePasswordFile } = settings.store(settingFlags(self));
+    if (volumeData !== undefined && store === null)
+      throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
+    await using closing = new AsyncDisposableStack();
+    const postgres =
+      store === null
+        ? undefined
+        : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
+    const seal = settings.seal(settingFlags(self));
+    const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
+    const repository = client && bucketRepository(client, await openCipher(self, settings));
+    // These load the services, which the other commands do not need.
+    const { restoreBackup } = await import('../../server/backup/restore/restore.ts');
+    const { allTables: tables } = await import('../../server/operator/subsystems.ts');
+    const line = progressLine();
+    let shown = 0;
+    const showLosses = (losses: readonly string[]): void => {
+      for (const loss of losses.slice(shown)) printNotice(`LOST: ${printable(loss)}`);
+      shown = losses.length;
+    };
+    const {
+      pendingRestore,
+      losses,
+      lastComplete,
+      isFinal = false,
+      volumeTimes = {},
+      keepsVolumeHost,
+    } = await restoreBackup({
+      backup: client?.url ?? resolve(folder),
+      repository,
+      data,
+      tables,
+      at,
+      objectBucket,
+      database: postgres?.database,
+      volumeData,
+      // A point in a bucket could not have been read with another seal.
+      ...(client === undefined && { checkSeal: (point: SealedPoint) => checkSeal(self, settings, point) }),
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+      chosen(time, known) {
+        line.end();
+        if (!json) print(`Restoring the state of ${isoTime(time)}. Anything later is not in it.`);
+        showLosses(known);
+      },
+    }).finally(() => line.end());
+    showLosses(losses);
+    if (lastComplete !== undefined)
+      printNotice(`The last point with all its content: --at ${isoTime(lastComplete)}`);
+    const Volumes = Object.entries(volumeTimes).map(([VolumeId, time]) => ({
+      VolumeId,
+      RestoredTo: isoTime(time),
+    }));
+    for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
+      print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
+    if (isFinal && !json) print('The old server was handed over at this point, and left nothing behind.');
+    if (keepsVolumeHost)
+      printNotice(
+        'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
+      );
+    if (json)
+      printJson({
+        BackupId: pendingRestore.backup,
+        Data: data,
+        RestoredTo: isoTime(pendingRestore.time),
+        Rollback: pendingRestore.newestPoint === null,
+        Final: isFinal,
+        Losses: losses,
+        Volumes,
+      });
+    else print(nextSteps({ ...pendingRestore, isFinal }, seal, options, repeatedFlags(self)).join('\n'));
+    if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  });
 }
 
 /** Opens the database that a restore fills, and creates its schema. */

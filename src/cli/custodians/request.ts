@@ -1,29 +1,26 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
-import type { Command } from 'commander';
 import { unpadded } from '../../base/text/printable.ts';
 import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
 import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
 import type { SignedFile } from '../../verify/approvals/signed-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callUnchecked } from '../operator-client.ts';
+import { type OptionsOf, optionGroup } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { createFile } from './files.ts';
 
-export interface RequestOptions {
-  readonly request?: string;
-  readonly by?: string;
-  readonly reason?: string;
-}
-
-export const withRequestOptions = (command: Command): Command =>
+export const withRequestOptions = optionGroup((command) =>
   command
     .option(
       '--request <file>',
       'change nothing: write a request for the custodians to this file, or - for stdout',
     )
     .option('--by <name>', 'with --request: your name in the rules')
-    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it');
+    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it'),
+);
+
+export type RequestOptions = OptionsOf<typeof withRequestOptions>;
 
 /** Writes the request for a call and returns true. Returns false if the options ask for none. */
 export async function writeRequest<Name extends OperatorName, const Given>(

@@ -33,22 +33,9 @@ import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
-import {
-  type AdminOptions,
-  type AsAdmin,
-  awaitCluster,
-  hsmText,
-  requireProfile,
-  trustedAddress,
-} from './cluster.ts';
-import type { MachineOptions } from './machine-options.ts';
+import { type AsAdmin, awaitCluster, hsmText, requireProfile, trustedAddress } from './cluster.ts';
+import type { ClusterOptions } from './options.ts';
 import { locateThisMachine } from './secrets-location.ts';
-
-export interface ClusterOptions extends AdminOptions, MachineOptions {
-  readonly secrets?: string;
-  readonly device?: string;
-  readonly pinFile?: string;
-}
 
 export interface Setup {
   readonly api: ApiClient;

@@ -18,15 +18,13 @@ export function registerExplain(policy: Command): void {
     .command('explain')
     .description('show which statement allowed or refused a request, or what was missing')
     .argument('[id]', 'request id or event id (default: the last refused request)');
-  addServerOptions(command).action(
-    async (id: string | undefined, { data, json }: { data: string; json?: boolean }) => {
-      await addJournalAdvice(async () => {
-        const found = await findRequest(data, id);
-        if (json) printJson(found);
-        else printLines([...headOf(found), ...reasonsOf(found)]);
-      });
-    },
-  );
+  addServerOptions(command).action(async (id, { data, json }) => {
+    await addJournalAdvice(async () => {
+      const found = await findRequest(data, id);
+      if (json) printJson(found);
+      else printLines([...headOf(found), ...reasonsOf(found)]);
+    });
+  });
 }
 
 /** Rejects with a Failure if the journal has no such request. */

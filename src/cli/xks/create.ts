@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
-import { addTaskOptions, finishTask, ignoreError, type TaskOptions } from '../task.ts';
+import { addTaskOptions, finishTask, ignoreError } from '../task.ts';
 import { createStoreCommands } from './aws-commands.ts';
-import { addFileOption, type FileOptions, issueCredential } from './credentials.ts';
-import { addKeyOptions, exposeKey, type KeyOptions } from './keys.ts';
+import { addFileOption, issueCredential } from './credentials.ts';
+import { addKeyOptions, exposeKey } from './keys.ts';
 import { parseName } from './names.ts';
 
 export function registerCreate(group: Command): void {
@@ -15,29 +15,27 @@ export function registerCreate(group: Command): void {
     .description(
       'create a proxy with a key and a credential, and print the commands for AWS; may be repeated',
     );
-  addTaskOptions(addFileOption(addKeyOptions(command))).action(
-    async (Name: string, options: TaskOptions & KeyOptions & FileOptions) => {
-      const api = await ApiClient.open(options);
-      const { Proxy: found } =
-        (await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('NotFoundException'))) ??
-        (await api.call(xks, 'CreateProxy', { Name }));
-      const key = found.Keys[0] ?? (await exposeKey(api, found, Name, options));
-      const file = found.Credentials.length > 0 ? undefined : await issueCredential(api, Name, options);
-      const { Proxy: proxy } = await api.call(xks, 'DescribeProxy', { Name });
-      const lines = [
-        `The proxy ${Name} exposes ${key.KeyArn} as ${key.KeyName}.`,
-        ...(proxy.UriEndpoint === undefined
-          ? ['The server does not serve proxies yet. Its operator must set --xks-listen.']
-          : []),
-        ...(file === undefined
-          ? [`It has a credential. For a new one, run: ${commandLine(options, 'xks', 'rotate', Name)}`]
-          : [
-              `Its path and secret are in ${file}, which AWS's console accepts as a proxy configuration file.`,
-              ...createStoreCommands(proxy, key.KeyName, file),
-            ]),
-      ];
-      const data = { Proxy: proxy, CredentialFile: file };
-      await finishTask(options, { data, text: lines.join('\n'), subject: key.KeyArn });
-    },
-  );
+  addTaskOptions(addFileOption(addKeyOptions(command))).action(async (Name, options) => {
+    const api = await ApiClient.open(options);
+    const { Proxy: found } =
+      (await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('NotFoundException'))) ??
+      (await api.call(xks, 'CreateProxy', { Name }));
+    const key = found.Keys[0] ?? (await exposeKey(api, found, Name, options));
+    const file = found.Credentials.length > 0 ? undefined : await issueCredential(api, Name, options);
+    const { Proxy: proxy } = await api.call(xks, 'DescribeProxy', { Name });
+    const lines = [
+      `The proxy ${Name} exposes ${key.KeyArn} as ${key.KeyName}.`,
+      ...(proxy.UriEndpoint === undefined
+        ? ['The server does not serve proxies yet. Its operator must set --xks-listen.']
+        : []),
+      ...(file === undefined
+        ? [`It has a credential. For a new one, run: ${commandLine(options, 'xks', 'rotate', Name)}`]
+        : [
+            `Its path and secret are in ${file}, which AWS's console accepts as a proxy configuration file.`,
+            ...createStoreCommands(proxy, key.KeyName, file),
+          ]),
+    ];
+    const data = { Proxy: proxy, CredentialFile: file };
+    await finishTask(options, { data, text: lines.join('\n'), subject: key.KeyArn });
+  });
 }
