@@ -1,15 +1,13 @@
 import { journalPath } from '../../base/files/data-files.ts';
-import type { Log } from '../../base/log.ts';
 import { TileTree } from '../../base/tlog/tiles.ts';
 import { keepSegmentHeaders } from '../backup/write/journal-segments.ts';
-import { checkEarlierJournal, convertJournal } from '../convert/journal.ts';
+import { convertJournal } from '../convert/journal.ts';
 import type { Leaves } from '../convert/segments/check-segments.ts';
 import { readTile } from '../log/tree/bundle.ts';
-import { type BundleStore, bundlesInFolder } from '../log/tree/bundle-store.ts';
+import type { BundleStore } from '../log/tree/bundle-store.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import { headOf, TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
 import type { LogAuthenticator, Rows } from '../platform/database/rows-contract.ts';
-import type { SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { StartContext } from '../settings/start-context.ts';
 
 export interface ConvertingFront extends StartContext {
@@ -31,22 +29,13 @@ async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Le
   };
 }
 
-/** MUST be called before a single server's database is opened, which migrates it. */
-export const checkBeforeMigration = (data: string, log: Log): Promise<void> =>
-  checkEarlierJournal(data, (rows) => openTree(rows, bundlesInFolder(data)), log);
-
-/** Moves the segment files of an earlier release, or of a restore, into the journal's store. */
-export async function importSegmentFiles(
-  front: ConvertingFront,
-  bundles: BundleStore,
-  database: SqliteStore | undefined,
-): Promise<void> {
+/** Moves the segment files of a restore into the journal's store. */
+export async function importSegmentFiles(front: ConvertingFront, bundles: BundleStore): Promise<void> {
   const { settings, rows } = front;
   await convertJournal({
     ...front,
     folder: journalPath(settings.data),
     store: front.journalStore,
-    database,
     keepHeaders: (headers, size) => keepSegmentHeaders(rows, headers, size),
     openTree: () => openTree(rows, bundles),
   });

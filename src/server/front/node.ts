@@ -6,7 +6,6 @@ import { journalPath, nodePath } from '../../base/files/data-files.ts';
 import type { Log } from '../../base/log.ts';
 import { NodeCommits } from '../backup/nodes/node-commits.ts';
 import { refuseEarlierRows } from '../convert/earlier-rows.ts';
-import { checkLastCommit, convertTreeHeads } from '../convert/tree-heads.ts';
 import { followJournal } from '../log/check-rows.ts';
 import type { Gap } from '../log/history/gaps.ts';
 import { offerJournal } from '../log/journal-token.ts';
@@ -46,7 +45,6 @@ async function openPostgres(
 ): Promise<OpenDatabase> {
   const { data } = settings;
   const postgres = closing.adopt(await connectToPostgres(url, settings, log), (open) => open.close());
-  await convertTreeHeads(data);
   // The generation of the seal is known only once the domain state is loaded.
   let sealGeneration: number | undefined;
   let gap: Gap | null = null;
@@ -73,13 +71,12 @@ async function openPostgres(
     async admit(front, wasServing) {
       gap = await passGate(front, postgres, wasServing);
       await refuseEarlierRows(postgres, 'the database');
-      await checkLastCommit(data, postgres.gate);
     },
     fenceSeal: rotating.fenceSeal,
     async importSegmentFiles(front) {
       // A node reads only the files of the restore that has filled its database.
       if (!front.isRestored || !existsSync(journalPath(data))) return;
-      await importSegmentFiles(front, bundlesInDatabase(postgres.database), undefined);
+      await importSegmentFiles(front, bundlesInDatabase(postgres.database));
       await rm(nodePath(data), { force: true });
       await rm(journalPath(data), { recursive: true });
     },
