@@ -1,10 +1,3 @@
-/**
- * Takes a node through the gate of its database: at its start, and whenever the gate closes later.
- *
- * A running node checks in place, so a plain restart of PostgreSQL interrupts nothing. If the database has lost anything
- * that the node saw, every cache and follower may be wrong. The front then ends, and its supervisor starts another.
- */
-
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../base/errors.ts';
 import { isOutage } from '../../base/outage.ts';
@@ -82,7 +75,7 @@ export async function passGate(
     }
     if (await awaitsRestore(settings.data, parts.database)) {
       await held[Symbol.asyncDispose]();
-      await waitForRestore(postgres, settings, log);
+      await waitForRestore(postgres.database, settings, log);
       held = closing.use(heldFront(settings, log));
     }
     const restore = await readPendingRestore(settings.data);

@@ -74,7 +74,11 @@ export async function waitForDatabase(
 }
 
 /** Waits while `awaitsRestore`, and rejects like it. */
-export async function waitForRestore(postgres: PostgresStore | undefined, settings: Settings, log: Log) {
+export async function waitForRestore(
+  database: PostgresStore['database'] | undefined,
+  settings: Settings,
+  log: Log,
+): Promise<void> {
   using waiting = waitingFor(AWAITS_RESTORE, settings, log);
-  while (await awaitsRestore(settings.data, postgres?.database)) await waiting.pause();
+  while (await awaitsRestore(settings.data, database)) await waiting.pause();
 }

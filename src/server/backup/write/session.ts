@@ -1,20 +1,11 @@
 /** The use of a repository, from opening it until the first failure. */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { DAY_MS } from '../../../base/clock.ts';
-import { assertDefined } from '../../../base/ids.ts';
-import { printable } from '../../../base/text/printable.ts';
 import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, OutdatedError, ReplacedError, RolledBackError } from '../errors.ts';
-import {
-  getBackup,
-  leaveOtherRepositories,
-  updateBackup,
-  withoutPointsBefore,
-  withPoint,
-} from '../record.ts';
+import { getBackup, leaveOtherRepositories, updateBackup, withPoint } from '../record.ts';
 import { refuseCopiedFolder } from '../recover/copied-folder.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
@@ -30,6 +21,8 @@ import {
 } from '../repository/repository.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
 import { requireAuthentic } from './authentic.ts';
+import type { SessionState, WritePoint } from './maintenance.ts';
+import { maintain } from './maintenance.ts';
 import { isOfEarlierSeal, PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
@@ -41,12 +34,6 @@ export interface SessionParts extends RepositoryPlace {
   /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
   readonly continues: () => string | undefined;
 }
-
-/** A snapshot that lacks content is repeated after this time. */
-const RETRY_SNAPSHOT_MS = 3_600_000;
-
-const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
-  lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
 /**
  * A repository has a role for this server, which writes to the `current` one, and has left a `former` one by a restore or for
@@ -192,31 +179,82 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   );
 }
 
+export interface BackupSession {
+  /** The repository's id. */
+  readonly id: string;
+  readonly writer: PointWriter;
+  readonly volumes: VolumeChanges;
+  snapshots(): readonly KnownSnapshot[];
+  /** Whether content could not be copied for the last snapshot, or since. */
+  lacksContent(): boolean;
+  /** Rejects if the repository cannot be written. */
+  probe(): Promise<void>;
+  /**
+   * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The
+   * writer MUST have written a point.
+   */
+  maintain(writePoint: WritePoint, now: boolean): Promise<void>;
+}
+
 /** Rejects like `readOwnHead`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
   failed: (error: unknown) => void,
-) {
-  const { source, path, days, guard } = parts;
+): Promise<BackupSession> {
+  const { source, days, guard } = parts;
   const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
   await repository.removeUploads();
-  const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
-  let snapshots = await listSnapshots(repository, source);
-  let hasLostContent = false;
-  // Until this server's first point, the one that it replaces may still prune the copies which that point needs.
-  let isSuccessor = head !== undefined && head.summary.timeline !== source.timeline();
+  const state: SessionState = {
+    snapshots: await listSnapshots(repository, source),
+    hasLostContent: false,
+    isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
+  };
+  const writer: PointWriter = new PointWriter({
+    source,
+    repository,
+    id,
+    head,
+    isLone: false,
+    announce: pointRecorder(parts, id, state, () => writer.head?.summary.seal ?? 1),
+    failed,
+    lost() {
+      state.hasLostContent = true;
+    },
+  });
+  writer.resume();
+  const volumes = trackVolumes(source, repository, writer, state);
+  const maintenance = { id, source, days, guard, pruner, writer, volumes, state };
+  return {
+    id,
+    writer,
+    volumes,
+    snapshots: () => state.snapshots,
+    lacksContent: () => state.hasLostContent || (state.snapshots.at(-1)?.lost ?? 0) > 0,
+    probe: () => repository.probe(),
+    maintain: (writePoint, now) => maintain(maintenance, writePoint, now),
+  };
+}
+
+/** Returns a function that adds a point to the server's record of the repository `id`. */
+function pointRecorder(
+  { source, path, days, bucket }: SessionParts,
+  id: string,
+  state: SessionState,
+  sealGeneration: () => number,
+): (point: Point) => Promise<void> {
+  const provider = bucket && { provider: new URL(bucket.settings.endpoint).host };
   let hasLeftOthers = false;
-  async function announce(point: Point): Promise<void> {
+  return async (point) => {
     await updateBackup(source.rows, id, (known) => {
-      const { seal = 1 } = writer.head?.summary ?? {};
+      const seal = sealGeneration();
       const {
         deleted: _,
         isLeft: _isLeft,
         ...record
-      } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      } = known ?? { id, created: state.snapshots[0]?.time ?? point.time };
       const isNewTimeline = point.timeline !== (known?.timeline?.id ?? '');
       return withPoint(
         {
@@ -234,119 +272,25 @@ export async function openSession(
     });
     if (!hasLeftOthers) await leaveOtherRepositories(source.rows, id);
     hasLeftOthers = true;
-  }
-  const lost = (): void => {
-    hasLostContent = true;
   };
-  const writer: PointWriter = new PointWriter({
-    source,
-    repository,
-    id,
-    head,
-    isLone: false,
-    announce,
-    failed,
-    lost,
-  });
-  writer.resume();
-  const volumes = new VolumeChanges({
+}
+
+function trackVolumes(
+  source: BackupSource,
+  repository: Pruner['repository'],
+  writer: PointWriter,
+  state: SessionState,
+): VolumeChanges {
+  return new VolumeChanges({
     source,
     repository,
     copied: () => writer.copied(),
     async remove(names) {
       // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.
-      if (isSuccessor) return;
+      if (state.isSuccessor) return;
       await repository.removeCopies(names, {
         requireSoleWriter: () => requireSoleWriter(repository, writer),
       });
     },
   });
-
-  /** The points after a missing one cannot be restored until there is a new snapshot. */
-  async function hasGapAfter({ number }: Point): Promise<boolean> {
-    const numbers = (await listNumbered(repository, 'points')).map(pointNumberOf);
-    return numbers.filter((each) => each >= number).some((each, i) => each !== number + i);
-  }
-
-  async function prune(kept: Point): Promise<void> {
-    await writer.checkNotReplaced();
-    await pruner.prune(kept, writer);
-    // The record changes last, so that it never claims less than the repository holds.
-    await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
-  }
-
-  return {
-    id,
-    writer,
-    volumes,
-    snapshots: () => snapshots,
-    /** Whether content could not be copied for the last snapshot, or since. */
-    lacksContent: () => hasLostContent || (snapshots.at(-1)?.lost ?? 0) > 0,
-
-    probe: () => repository.probe(),
-
-    /**
-     * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The writer MUST
-     * have written a point.
-     */
-    async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
-      await writer.copied();
-      snapshots = await listSnapshots(repository, source);
-      if (snapshots.some(({ lost }) => lost === undefined)) {
-        writer.adopt(snapshots.filter(({ lost }) => lost === undefined));
-        await writer.copied();
-        snapshots = await listSnapshots(repository, source);
-      }
-      const last = snapshots.at(-1);
-      const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
-      if (isSuccessor) repository.rereadRemovals();
-      const isDue =
-        now ||
-        isSuccessor ||
-        last?.timeline !== source.timeline() ||
-        (await hasGapAfter(last)) ||
-        Math.abs(source.clock.now() - last.time) >= interval;
-      const { obsolete, failed } = await source.captures.take(isDue);
-      if (obsolete.length > 0) {
-        await writePoint(false);
-        await writer.copied();
-      }
-      const unread = [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
-      if (isDue) {
-        hasLostContent = false;
-        await writePoint(true);
-        await writer.copied();
-        isSuccessor = false;
-        snapshots = await listSnapshots(repository, source);
-      }
-      const newest = snapshots.at(-1);
-      if (newest?.lost !== 0 || (now && newest.id === last?.id))
-        throw new BackupError(
-          'damaged',
-          `the newest snapshot lacks content that is lost or damaged${examplesOf(newest)}, so nothing is pruned: ` +
-            'lockholm backup verify names all of it; restore or delete it',
-        );
-      if (now && unread.length > 0)
-        throw new BackupError(
-          'damaged',
-          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output`,
-        );
-      if (now) return prune(newest);
-      // The work above may have taken days, and the guard would take an old reading for a jump of the clock.
-      const time = source.clock.now();
-      if ((await guard.check(time)) !== undefined) return;
-      const first = await firstRetained(repository);
-      const limit = time - days() * DAY_MS;
-      // A snapshot that was taken while the clock was behind must not displace those before it.
-      const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
-      const kept = snapshots.findLast(
-        (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
-      );
-      const record = await getBackup(source.rows, id);
-      if (kept === undefined || kept.number <= (record?.value.firstPoint ?? 1)) return;
-      await prune(kept);
-    },
-  };
 }
-
-export type BackupSession = Awaited<ReturnType<typeof openSession>>;
