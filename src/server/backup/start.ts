@@ -96,7 +96,10 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
   /** Whether content may be removed, because no backup still has to copy it. */
   mayRemove(): Promise<boolean>;
   isCompared(): Promise<boolean>;
-  /** Whether the leader writes a repository that this node's calls do not wait for. */
+  /**
+   * Returns whether the leader uses another repository than this node. This node's calls then do not wait for
+   * the backup.
+   */
   differsFromLeader(): Promise<boolean>;
   /** Returns the index from which the repository still needs the journal's entries. */
   neededIndex(): number;
@@ -111,7 +114,7 @@ interface Standing {
 
 type WriterParts = Omit<ContinuousParts, 'path' | 'beforeCut' | 'term'>;
 
-/** Returns what opens the repository, if that is in a bucket. */
+/** Returns the settings and the key of a repository in a bucket, or undefined for one in a folder. */
 export async function repositoryBucket(
   settings: Settings,
   seal: CallSeal,
@@ -308,7 +311,8 @@ function prepareStops(
   };
   const cleanStop = new CleanStop({ ...draining, isNode });
   closing.defer(() => cleanStop.finish());
-  // Another node may have a repository, and this server may have had one.
+  // Hand-overs can also matter without a repository: another node may have one, or this server had one when
+  // it was handed over.
   if (continuous || isNode || handOver.isPaused)
     closing.defer(runHandOvers({ ...draining, clock, rows, node, leader, guard }));
   return cleanStop;

@@ -1,4 +1,12 @@
-/** Replays the approvals and reviews of a log under the rules of their time: docs/internals/formats/approvals.md, "Replay". */
+/**
+ * Replays the approvals and reviews of a log: docs/internals/formats/approvals.md, "Replay".
+ *
+ * The server enforces approvals, but a tenant should not have to trust that it did. This check reads the
+ * log's events in order, and tracks which rules were in force at each. For every action that needs approval,
+ * it verifies the signatures and the quorum, that the call had the signed input, and that the approval was
+ * used only once. A contradiction fails the check. If entries or rules are missing, the result lists what
+ * could not be checked.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { findSshSigner } from '../../base/crypto/ssh-signature.ts';
 import { messageOf } from '../../base/errors.ts';

@@ -58,12 +58,18 @@ const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string 
   lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
 /**
- * A repository has a role for this server, which writes to the `current` one, and has left a `former` one by a restore or for
- * another. An `unknown` one belongs to a copy or a drill, unless this server's disk is older than it.
+ * How a repository relates to this server.
+ * - `current`: the server writes to it.
+ * - `former`: the server wrote to it before a restore, or before it changed to another repository.
+ * - `unknown`: the server has no record of it. It belongs to a copy or a drill, or the server's disk is older
+ *   than it.
  */
 type Relation = 'current' | 'former' | 'unknown';
 
-/** `number` is that of a point. Only one from after this server's first can be that of a successor. */
+/**
+ * `number` is the number of the point in question. It can come from a successor only if it is not before this
+ * server's first point.
+ */
 async function relationTo(id: string, number: number, source: BackupSource): Promise<Relation> {
   const record = await getBackup(source.rows, id);
   if (record === undefined) return 'unknown';
@@ -71,7 +77,10 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
   return !isLeft && timeline.id === source.timeline() && timeline.from <= number ? 'current' : 'former';
 }
 
-/** Another history in a former repository shows nothing about this server's state, so it causes no hold. */
+/**
+ * Returns an error that causes no hold for a former repository, whose later history proves nothing about this
+ * server.
+ */
 const doubtAbout = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
 
@@ -95,7 +104,8 @@ export async function readHead(repository: Repository, source: BackupSource) {
     throw new BackupError('damaged', 'its points were removed: use a new repository');
   if (name === undefined) return { id, head: undefined };
   const head = await openPoint(repository, name);
-  // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
+  // The point cannot be authenticated, because the key of its MAC is gone. That is safe: the next point is a
+  // snapshot, and uses only this one's number and hash.
   if (isOfEarlierSeal(head.summary, source)) return { id, head };
   return {
     id,
@@ -111,8 +121,9 @@ export async function readHead(repository: Repository, source: BackupSource) {
 }
 
 /**
- * Whether the repository has no point yet from after this server's last rotation. Only then does a point that cannot be
- * authenticated stop the server, because it may be that of a successor. At other times a forger must not be able to.
+ * Returns whether the repository has no point since this server's last rotation of the seal. In that time, a
+ * point that cannot be authenticated may come from a successor, so it stops the server. At any other time it
+ * must not, or a forged point could stop the server.
  */
 async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promise<boolean> {
   const { sealGeneration } = domain.inForce;
@@ -165,7 +176,10 @@ async function unnumberedOf(repository: Repository, point: Archive<Point>): Prom
 export const behindText = (path: string, { time }: Point): string =>
   `This server is behind its backup repository ${path}, whose point of ${isoTime(time)} it does not have.`;
 
-/** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data, or if that is a copy. */
+/**
+ * Reads the newest point. Rejects with BackupError `behind` if the point is ahead of this server's data, or
+ * if the data folder is a copy.
+ */
 export async function readOwnHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
   const { id, head } = await readHead(repository, source);
