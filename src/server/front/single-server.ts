@@ -11,7 +11,6 @@ import { replaceData } from '../backup/recover/replace-data.ts';
 import { endRestore } from '../backup/restore/finish.ts';
 import { CommitTracker } from '../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../convert/earlier-rows.ts';
-import { convertTreeHeads } from '../convert/tree-heads.ts';
 import { saveRowStates } from '../log/check-rows.ts';
 import { bundlesInFolder } from '../log/tree/bundle-store.ts';
 import { prepareClients } from '../operator/accounts/first-account.ts';
@@ -23,7 +22,7 @@ import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { checkBeforeMigration, importSegmentFiles } from './convert.ts';
+import { importSegmentFiles } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { holdSingleServer } from './held.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
@@ -52,11 +51,9 @@ export function singleServer(settings: Settings, log: Log): Deployment {
 async function openFolder({ settings, live, log, closing }: StartContext): Promise<OpenDatabase> {
   const { data } = settings;
   await replaceData(data);
-  await checkBeforeMigration(data, log);
   const sqlite = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
   await refuseEarlierRows(sqlite, 'the database');
   await waitForRestore(undefined, settings, log);
-  await convertTreeHeads(data);
   return {
     store: sqlite,
     node: await nodeName(data),
@@ -78,7 +75,7 @@ async function openFolder({ settings, live, log, closing }: StartContext): Promi
     lockRotation: done,
     admit: done,
     fenceSeal: nothing,
-    importSegmentFiles: (front) => importSegmentFiles(front, bundlesInFolder(data), sqlite),
+    importSegmentFiles: (front) => importSegmentFiles(front, bundlesInFolder(data)),
     followOthers: nothing,
     shareSettings: async (_rows, attestationRoots) => ({
       attestationRoots,
