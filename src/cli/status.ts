@@ -8,23 +8,24 @@ import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator, OperatorFailure, unreadyReason } from './operator-client.ts';
+import type { OptionsOf } from './options.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { readableSize } from './progress.ts';
 import { sealAdvice } from './seal/show.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
-  readonly check?: boolean;
-}
+const defineCommand = (program: Command) =>
+  addServerOptions(
+    program
+      .command('status')
+      .description('show the status of a server, and what its operator has to do')
+      .option('--check', 'show only the problems, and exit with 1 if there are any'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
 
 export function registerStatus(program: Command): void {
-  const command = program
-    .command('status')
-    .description('show the status of a server, and what its operator has to do')
-    .option('--check', 'show only the problems, and exit with 1 if there are any');
-  addServerOptions(command).action(async (options: Options) => {
+  defineCommand(program).action(async (options) => {
     const status = await callOperator(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
       const isOutage =
         error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;

@@ -3,33 +3,28 @@ import { printableJson } from '../../base/text/printable.ts';
 import { toCloudTrail } from '../../server/platform/audit/cloudtrail.ts';
 import type { JournalEntry } from '../../server/platform/audit/contract.ts';
 import { leafHash, parseEnvelope } from '../../verify/log/entry.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { Failure } from '../failure.ts';
 import { print } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import type { TaskOptions } from '../task.ts';
 import { lastEntries } from './journal.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
-
-export interface ShowOptions extends ProfileOptions {
-  readonly json?: boolean;
-}
 
 export function registerShow(audit: Command): void {
   const command = audit
     .command('show')
     .argument('<id>', 'event id, or request id')
     .description('show an event as a CloudTrail record, and its place in the audit log');
-  addServerOptions(addProfileOptions(command)).action((id: string, options: ShowOptions) =>
-    auditShow(id, options, print),
-  );
+  addServerOptions(addProfileOptions(command)).action((id, options) => auditShow(id, options, print));
 }
 
 /** Prints each event with this id. Rejects with a Failure when there is none. */
 export async function auditShow(
   id: string,
-  options: ShowOptions,
+  options: TaskOptions,
   show: (text: string) => void,
 ): Promise<void> {
   const { data, json } = options;

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
 import { folderRepository } from '../../server/backup/repository/folder.ts';
-import type { Verified } from '../../server/backup/verify.ts';
+import type { VerifyResult } from '../../server/backup/verify.ts';
 import { verifyRepository, withProgress } from '../../server/backup/verify.ts';
 import { verifyBucket, verifyCiphertext } from '../../server/backup/verify-bucket.ts';
 import { refuseEarlierBackup } from '../../server/convert/earlier-folder.ts';
@@ -27,50 +27,44 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
       '\nA bucket is encrypted. Without --seal, its objects are checked, but not that none is missing.\n' +
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
-    .action(
-      async (
-        folder: string,
-        { json, seal }: { readonly json?: boolean; readonly seal?: string },
-        self: Command,
-      ) => {
-        const line = progressLine();
-        const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
-        const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
-        if (client && seal === undefined)
-          return showCiphertext(
-            folder,
-            await verifyCiphertext(client, progress).finally(() => line.end()),
-            json,
-          );
-        const checking = client
-          ? verifyBucket(client, await openCipher(self, settings), progress)
-          : verifyFolder(folder, progress);
-        const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
-        if (json)
-          printJson({
-            Points: points,
-            From: isoTime(from),
-            To: isoTime(to),
-            Damage: damage,
-            Losses: losses,
-            Notices: notices,
-          });
-        for (const notice of [...losses, ...notices]) printNotice(printable(notice));
-        refuseDamage(folder, damage);
-        if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-        if (!json)
-          printFacts([
-            ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
-            [
-              'whole',
-              'yes: every file matches its hash',
-              client
-                ? 'Every file was decrypted and is authentic.'
-                : 'Only the seal can detect a forgery: the first start after a restore checks that.',
-            ],
-          ]);
-      },
-    );
+    .action(async (folder, { json, seal }, self) => {
+      const line = progressLine();
+      const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
+      const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
+      if (client && seal === undefined)
+        return showCiphertext(
+          folder,
+          await verifyCiphertext(client, progress).finally(() => line.end()),
+          json,
+        );
+      const checking = client
+        ? verifyBucket(client, await openCipher(self, settings), progress)
+        : verifyFolder(folder, progress);
+      const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
+      if (json)
+        printJson({
+          Points: points,
+          From: isoTime(from),
+          To: isoTime(to),
+          Damage: damage,
+          Losses: losses,
+          Notices: notices,
+        });
+      for (const notice of [...losses, ...notices]) printNotice(printable(notice));
+      refuseDamage(folder, damage);
+      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+      if (!json)
+        printFacts([
+          ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
+          [
+            'whole',
+            'yes: every file matches its hash',
+            client
+              ? 'Every file was decrypted and is authentic.'
+              : 'Only the seal can detect a forgery: the first start after a restore checks that.',
+          ],
+        ]);
+    });
 }
 
 function refuseDamage(backup: string, damage: readonly string[]): void {
@@ -79,7 +73,7 @@ function refuseDamage(backup: string, damage: readonly string[]): void {
 
 function showCiphertext(
   url: string,
-  { points, damage }: Pick<Verified, 'points' | 'damage'>,
+  { points, damage }: Pick<VerifyResult, 'points' | 'damage'>,
   json = false,
 ): void {
   const limit = 'Add --seal to find forged objects, and missing ones other than points.';
@@ -92,7 +86,7 @@ function showCiphertext(
     ]);
 }
 
-async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<Verified> {
+async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
   refuseEarlierBackup(folder);
   return verifyRepository(withProgress(folderRepository(folder), progress));
 }

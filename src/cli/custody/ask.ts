@@ -1,43 +1,44 @@
 import { type Command, Option } from 'commander';
-import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../base/aws/shapes/lockholm.ts';
+import { type AskCustodyResponse, whatIfValues } from '../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../base/text/printable.ts';
 import { answerParagraphs, assumptions, levelStyles } from '../../custody/levels.ts';
 import { stepLines } from '../../server/custody/words/proof-steps.ts';
 import { withTarget } from '../command-line.ts';
+import type { OptionsOf } from '../options.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
 import { paragraph } from '../text-layout.ts';
-import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
-
-interface AskOptions extends CustodyOptions {
-  readonly whatIf?: readonly WhatIf[];
-  readonly steps?: true;
-  readonly why?: true;
-}
+import { addCustodyOptions, callCustody } from './connection.ts';
 
 const MAX_WIDTH = 80;
 
+const defineCommand = (custody: Command) =>
+  addCustodyOptions(
+    custody
+      .command('ask')
+      .argument(
+        '<who>',
+        'provider, intruder, thief, strangers, such as "US government", or a declared name, account, user/NAME or role/NAME',
+      )
+      .argument('<what>', 'a key, a bucket, an object or an HSM cluster, or a way of custody compare')
+      .description('can they read it without you? the answer, the path, who would notice, and one next step')
+      .option('--steps', 'also print the commands of the next step')
+      .option('--why', 'also print the proof, and what it assumes')
+      .addOption(
+        new Option(
+          '--what-if <change...>',
+          'suppose a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
+        ).choices(whatIfValues),
+      )
+      .addHelpText(
+        'after',
+        '\nExit codes: 0 no, or only through others; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
+      ),
+  );
+
+type AskOptions = OptionsOf<typeof defineCommand>;
+
 export function registerAsk(custody: Command): void {
-  const command = custody
-    .command('ask')
-    .argument(
-      '<who>',
-      'provider, intruder, thief, strangers, such as "US government", or a declared name, account, user/NAME or role/NAME',
-    )
-    .argument('<what>', 'a key, a bucket, an object or an HSM cluster, or a way of custody compare')
-    .description('can they read it without you? the answer, the path, who would notice, and one next step')
-    .option('--steps', 'also print the commands of the next step')
-    .option('--why', 'also print the proof, and what it assumes')
-    .addOption(
-      new Option(
-        '--what-if <change...>',
-        'suppose a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
-      ).choices(whatIfValues),
-    )
-    .addHelpText(
-      'after',
-      '\nExit codes: 0 no, or only through others; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
-    );
-  addCustodyOptions(command).action(async (Who: string, Subject: string, options: AskOptions) => {
+  defineCommand(custody).action(async (Who, Subject, options) => {
     const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     if (options.json) printJson(found);
     else {

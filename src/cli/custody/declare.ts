@@ -5,10 +5,11 @@ import { processUser } from '../../base/processes/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { loadSettings } from '../../server/settings/settings.ts';
-import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { asUsageError, DEFAULT_FILE, isOwnFile, isSameFile } from '../settings-file.ts';
@@ -27,49 +28,59 @@ import {
 } from './declared-answers.ts';
 import { DeclaredNames } from './declared-names.ts';
 
-interface Options extends Answers, Partial<ProfileOptions> {
-  readonly config?: string;
-  readonly machine?: string;
-  /** The name that `--machine` had in 0.3. */
-  readonly host?: string;
-  readonly by: string;
-  readonly json?: true;
-}
-
 const repeated = (value: string, before: readonly string[] = []) => [...before, value];
 
+const defineCommand = (custody: Command) =>
+  addServerOptions(
+    addProfileOptions(
+      custody
+        .command('declare')
+        .description('declare who runs the server, on whose machine, and under which laws')
+        .option(
+          '--law <laws>',
+          'the law that you are under, such as DE; or NAME=LAW for somebody else',
+          repeated,
+        )
+        .option('--provider <name>', `who rents the machine out, or ${OWN_HARDWARE} if it is your own`)
+        .option('--provider-law <laws>', 'the law of that company, such as US')
+        .option(
+          '--machine <name>',
+          'which machine that is about (default: the server, or a tenant’s only one)',
+        )
+        .addOption(new Option('--host <name>').hideHelp())
+        .optionsGroup('For the operator only:')
+        .option('--self-hosted <yes|no>', 'whether the first account is your own; or a list of such accounts')
+        .option('--root <names>', 'who administers the machine: your people, or accounts')
+        .option('--seal <name>', `who took the seal out of the machine, or ${IN_MACHINE} if it stays there`)
+        .option(
+          '--seal-service <yes|no>',
+          'whether the seal’s program needs another machine that refuses a thief',
+        )
+        .option('--role <name=role>', 'a person or company in a role, such as Ann=staff', repeated)
+        .option('--confined <names>', `the staff who can run only the command lockholm, or ${OWN_HARDWARE}`)
+        .option('--keeper <secret=names>', 'who keeps a secret, such as seal=Ann', repeated)
+        .option('--releases <names>', 'who chooses the releases that you install')
+        .option('--tls-proxy <yes|no>', 'whether a proxy on the machine encrypts all calls from outside')
+        .option('--only-copy <key=name>', 'who has the only copy of a key outside the server', repeated)
+        .option('--strong <secret>', 'a PIN or passphrase that cannot be guessed', repeated)
+        .option('--database-days <days>', 'how long PostgreSQL and its backups keep a deleted row')
+        .addOption(new Option('--by <name>', 'who declares it').default(processUser(), 'your user name'))
+        .optionsGroup('Options:')
+        .addHelpText(
+          'after',
+          '\nWithout answers, the command asks. Other declarations are kept. As a tenant, add --profile.',
+        ),
+    ),
+  );
+
+/** `--host` is the name that `--machine` had in 0.3. */
+type Given = OptionsOf<typeof defineCommand, keyof Answers>;
+
+/** This command finds the data folder itself. */
+type Options = Answers & Omit<Given, 'data' | keyof Answers> & Partial<Pick<Given, 'data'>>;
+
 export function registerDeclare(custody: Command): void {
-  const command = custody
-    .command('declare')
-    .description('declare who runs the server, on whose machine, and under which laws')
-    .option('--law <laws>', 'the law that you are under, such as DE; or NAME=LAW for somebody else', repeated)
-    .option('--provider <name>', `who rents the machine out, or ${OWN_HARDWARE} if it is your own`)
-    .option('--provider-law <laws>', 'the law of that company, such as US')
-    .option('--machine <name>', 'which machine that is about (default: the server, or a tenant’s only one)')
-    .addOption(new Option('--host <name>').hideHelp())
-    .optionsGroup('For the operator only:')
-    .option('--self-hosted <yes|no>', 'whether the first account is your own; or a list of such accounts')
-    .option('--root <names>', 'who administers the machine: your people, or accounts')
-    .option('--seal <name>', `who took the seal out of the machine, or ${IN_MACHINE} if it stays there`)
-    .option(
-      '--seal-service <yes|no>',
-      'whether the seal’s program needs another machine that refuses a thief',
-    )
-    .option('--role <name=role>', 'a person or company in a role, such as Ann=staff', repeated)
-    .option('--confined <names>', `the staff who can run only the command lockholm, or ${OWN_HARDWARE}`)
-    .option('--keeper <secret=names>', 'who keeps a secret, such as seal=Ann', repeated)
-    .option('--releases <names>', 'who chooses the releases that you install')
-    .option('--tls-proxy <yes|no>', 'whether a proxy on the machine encrypts all calls from outside')
-    .option('--only-copy <key=name>', 'who has the only copy of a key outside the server', repeated)
-    .option('--strong <secret>', 'a PIN or passphrase that cannot be guessed', repeated)
-    .option('--database-days <days>', 'how long PostgreSQL and its backups keep a deleted row')
-    .addOption(new Option('--by <name>', 'who declares it').default(processUser(), 'your user name'))
-    .optionsGroup('Options:')
-    .addHelpText(
-      'after',
-      '\nWithout answers, the command asks. Other declarations are kept. As a tenant, add --profile.',
-    );
-  addServerOptions(addProfileOptions(command)).action((options: Options) => declare(options, process.env));
+  defineCommand(custody).action((options) => declare(options, process.env));
 }
 
 /** Declares as a tenant if the options or the environment select a profile, and otherwise as the operator. */

@@ -21,39 +21,39 @@ import { type PackedReport, packReport, unpackReport } from '../../server/custod
 import { mergePages, signedReportFile } from '../../server/custody/report/signed.ts';
 import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
-interface Options extends CustodyOptions {
-  readonly html?: string;
-  readonly signed?: string;
-  readonly failIf: readonly string[];
-  readonly details?: true;
-}
-
 /** A condition of --fail-if holds. */
 const EXIT_BREACH = 3;
 
+const defineCommand = (custody: Command) =>
+  addCustodyOptions(
+    custody
+      .command('report')
+      .argument(
+        '[subject]',
+        'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
+      )
+      .description('can they read it without you? the answers for the provider, governments and others')
+      .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
+      .option('--html <file>', 'write the report as a self-contained HTML page')
+      .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
+      .option(
+        '--fail-if <condition>',
+        "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
+        (value: string, before: readonly string[]) => [...before, value],
+        [],
+      ),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
 export function registerReport(custody: Command): void {
-  const command = custody
-    .command('report')
-    .argument(
-      '[subject]',
-      'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
-    )
-    .description('can they read it without you? the answers for the provider, governments and others')
-    .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
-    .option('--html <file>', 'write the report as a self-contained HTML page')
-    .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
-    .option(
-      '--fail-if <condition>',
-      "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
-      (value: string, before: readonly string[]) => [...before, value],
-      [],
-    );
-  addCustodyOptions(command).action(async (subject: string | undefined, options: Options) => {
+  defineCommand(custody).action(async (subject, options) => {
     const { json, html, failIf, details = false } = options;
     const conditions = failIf.map(parseFailIf);
     const report = await fetchReport(options, subject);
@@ -93,7 +93,10 @@ function parseFailIf(text: string): Condition {
   }
 }
 
-async function fetchReport(options: Omit<Options, 'failIf'>, subject: string | undefined): Promise<Report> {
+async function fetchReport(
+  options: CustodyOptions & Pick<Options, 'signed'>,
+  subject: string | undefined,
+): Promise<Report> {
   const line = progressLine();
   const pages: Report[] = [];
   const answers: ReportCustodyResponse[] = [];

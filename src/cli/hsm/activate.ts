@@ -4,6 +4,7 @@ import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
+import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
@@ -13,37 +14,36 @@ import { withAnyHsm } from './connect.ts';
 import { writeNewFile } from './files.ts';
 import { modeDescription } from './mode.ts';
 import { passwordOption, readSecret } from './secrets.ts';
-import { addHsmOptions, type Selection } from './selection.ts';
+import { addHsmOptions } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
 
-interface Options extends Selection {
-  readonly user: string;
-  readonly passwordFile?: string;
-  readonly password?: string;
-  readonly unlockCodeFile?: string;
-  readonly unattended?: boolean;
-}
+const defineCommand = (hsm: Command) =>
+  addHsmOptions(
+    hsm
+      .command('activate')
+      .description('create the first administrator and the unlock code of an initialized cluster')
+      .option('--user <name>', 'the administrator', 'admin')
+      .option(
+        '--password-file <file>',
+        `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
+      )
+      .option(
+        '--unlock-code-file <file>',
+        'write the unlock code into a new file instead of showing it',
+        parsePath,
+      )
+      .addOption(passwordOption('passwordFile'))
+      .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
 
 export function registerActivate(hsm: Command): void {
-  const command = hsm
-    .command('activate')
-    .description('create the first administrator and the unlock code of an initialized cluster')
-    .option('--user <name>', 'the administrator', 'admin')
-    .option(
-      '--password-file <file>',
-      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
-    )
-    .option(
-      '--unlock-code-file <file>',
-      'write the unlock code into a new file instead of showing it',
-      parsePath,
-    )
-    .addOption(passwordOption('passwordFile'))
-    .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt');
+  const command = defineCommand(hsm);
   // `cluster activate` is the name in cloudhsm-cli, whose scripts parse JSON.
   if (hsm.name() === 'cluster') command.setOptionValue('json', true);
-  setAnswerAction(addHsmOptions(command), activate);
+  setAnswerAction(command, activate);
 }
 
 async function activate(options: Options): Promise<Answer> {

@@ -22,33 +22,27 @@ export function registerWhoCan(policy: Command): void {
     .argument('<action>', 'such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
     .option('--who <name>', `only ${PERSON_HELP}`);
-  addServerOptions(command).action(
-    async (
-      Action: string,
-      Subject: string,
-      { data, json, who }: { data: string; json?: boolean; who?: string },
-    ) => {
-      const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
-      const named = new Set(await entriesOfPerson(data, who, Access));
-      // Every person also has what is open to all.
-      const listed = {
-        Arn,
-        Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
-      };
-      if (json) printJson(listed);
-      else if (listed.Access.length === 0)
-        print(
-          `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
-        );
-      else
-        printTable(
-          ['PRINCIPAL', 'HOW', 'CONDITIONS'],
-          listed.Access.map(({ Principal, Through, Conditions }) => [
-            Principal,
-            Through.join(', then ') || 'directly',
-            Conditions.join('; ') || 'none',
-          ]),
-        );
-    },
-  );
+  addServerOptions(command).action(async (Action, Subject, { data, json, who }) => {
+    const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
+    const named = new Set(await entriesOfPerson(data, who, Access));
+    // Every person also has what is open to all.
+    const listed = {
+      Arn,
+      Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
+    };
+    if (json) printJson(listed);
+    else if (listed.Access.length === 0)
+      print(
+        `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
+      );
+    else
+      printTable(
+        ['PRINCIPAL', 'HOW', 'CONDITIONS'],
+        listed.Access.map(({ Principal, Through, Conditions }) => [
+          Principal,
+          Through.join(', then ') || 'directly',
+          Conditions.join('; ') || 'none',
+        ]),
+      );
+  });
 }

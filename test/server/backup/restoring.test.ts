@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EarlierFormError } from '../../../src/base/earlier-form.ts';
 import { laterCallsPath, pendingRestorePath } from '../../../src/base/files/data-files.ts';
-import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { copyName, numberedName, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { endRestore } from '../../../src/server/backup/restore/finish.ts';
 import { lockPartialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
@@ -77,7 +76,7 @@ test('a backup for another seal, or of a later or an earlier version, is refused
   await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   await point(1, { schema: 1000 });
   await refuses({}, { code: 'newer' });
-  await point(1, {}, [row('account', FIRST_ACCOUNT, {})]);
+  await point(1, {}, [row('last-usage', 'position/a', {})]);
   await refuses({}, EarlierFormError);
   await writeFile(join(folder, 'manifest.json'), '{}');
   await refuses({ backup: folder }, EarlierFormError);
@@ -121,7 +120,7 @@ test('a row cannot plant a seal or a certificate authority', async (t) => {
   for (const path of paths) assert.ok(!existsSync(join(data, path)), path);
 });
 
-test('only a list that a row names is followed, and only within its folder', async (t) => {
+test('a part list is restored only if a row names it, and may only name files in its own folder', async (t) => {
   const { refuses, restore, archive, copy, data } = await backupOf(t, note('notes/list', { isList: true }));
   for (const path of ['notes/list', 'notes/part', 'notes/deleted']) await copy(path);
   const index = numberedName('content', 1, 'a');
@@ -136,7 +135,7 @@ test('only a list that a row names is followed, and only within its folder', asy
   assert.deepEqual(await readdir(join(data, 'notes')), ['list', 'part']);
 });
 
-test('only a range that a row names is restored, and no archive is read after it', async (t) => {
+test('only the ranges that rows name are restored, and reading stops once all are found', async (t) => {
   const { restore, archive, repository, data } = await backupOf(
     t,
     note('notes/pack', { range: { at: 0, size: 4 } }),
@@ -175,7 +174,7 @@ test('an outage while the undone calls are read fails the rollback', async (t) =
   await refuses({ at: 1, chosen, repository: withFaults(repository, { size }) }, /outage/);
 });
 
-test('a prefix that another server has, or takes at the same moment, is refused and kept', async (t) => {
+test('a prefix that another server owns, or claims concurrently, is refused and left unchanged', async (t) => {
   const { refuses } = await backupOf(t);
   const { settings: objectBucket, objects, faults } = useMemoryBucket(t);
   objects.set('content/theirs', Buffer.from('theirs'));

@@ -13,13 +13,9 @@ import {
   RECOVERY_KEY_FILE,
   readRecoveryKey,
 } from '../recovery-key.ts';
+import type { AddOptions, RecoveryOptions } from './options.ts';
 
-export interface BackupOptions {
-  readonly profile?: string;
-  readonly recoveryKey?: string;
-  readonly backupFolder?: string;
-  readonly backupToServer?: boolean;
-}
+export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 
 /**
  * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put the secrets
