@@ -44,7 +44,8 @@ export async function compareGroup(group: Group, now: Workbench, then: Workbench
         .map((subject) => ({ subject, title: titleOf({ ...trial, group: subject.name }) })),
     );
   try {
-    const [current, earlier] = [ours(await group.prepare(now)), ours(await group.prepare(then))];
+    const current = ours(await group.prepare(now));
+    const earlier = ours(await group.prepare(then));
     const comparisons: Comparison[] = [];
     for (const { subject, title } of current) {
       const other = earlier.find((each) => each.title === title);

@@ -32,12 +32,15 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '5' },
   },
 });
-const [calls, objects, keys] = [Number(values.calls), Number(values.objects), Number(values.keys)];
+const calls = Number(values.calls);
+const objects = Number(values.objects);
+const keys = Number(values.keys);
 const LIMITS = { mib: 512, waitMs: 1000, cpuRatio: 1.1 };
 const CONNECTIONS = 64;
 const ROUNDS = 5;
 const folder = benchPath('.cache', `aged-${calls}-${objects}-${keys}`);
-const [data, record] = [join(folder, 'data'), join(folder, 'keys.json')];
+const data = join(folder, 'data');
+const record = join(folder, 'keys.json');
 const agent = new Agent({ keepAlive: true });
 const content = randomBytes(100);
 
@@ -119,7 +122,8 @@ async function measureStep(
       isRunning = false;
     }),
   ]);
-  const [seconds, mib] = [(performance.now() - began) / 1000, peakMib(server.pid)];
+  const seconds = (performance.now() - began) / 1000;
+  const mib = peakMib(server.pid);
   report(
     `${name}: ${seconds.toFixed(1)} s, ${mib} MiB so far; longest waits: key ${use} ms, read ${read} ms, change ${change} ms`,
     mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs,
@@ -186,11 +190,13 @@ async function compareEncrypt(aged: TestServer, KeyId: string | undefined): Prom
     return result.requestsPerCpuSecond ?? Number.NaN;
   };
   try {
-    const [freshKey, ratios] = [await createKey(targetOf(fresh)), [] as number[]];
+    const freshKey = await createKey(targetOf(fresh));
+    const ratios = [] as number[];
     for (let round = 0; round <= ROUNDS; round += 1)
       ratios.push((await turn(fresh, freshKey)) / (await turn(aged, KeyId)));
     // The first round only warms up.
-    const [ratio, mib] = [median(ratios.slice(1)), peakMib(aged.pid)];
+    const ratio = median(ratios.slice(1));
+    const mib = peakMib(aged.pid);
     report(
       `Encrypt: ${ratio.toFixed(2)} times the CPU time of a new server, ${mib} MiB so far`,
       ratio <= LIMITS.cpuRatio && mib < LIMITS.mib,

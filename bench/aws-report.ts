@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { keyArn, OTHER, OWN, REGION, recordingWith, reportOf } from '../test/custody/aws/support.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 
-const [KEYS, RESOURCES] = [1000, 10_000];
+const KEYS = 1000;
+const RESOURCES = 10_000;
 const several = <T>(length: number, make: (n: number) => T): T[] => Array.from({ length }, (_, n) => make(n));
 const keyOf = (n: number) => keyArn(`key-${n % KEYS}`);
 const numberIn = (name = '') => Number(name.split('-').at(-1));
@@ -79,7 +80,8 @@ try {
   });
   const seconds = (performance.now() - started) / 1000;
   const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(String(stderr));
-  const [mib, cpu] = [maxRSS / 1024, (userCPUTime + systemCPUTime) / 1e6];
+  const mib = maxRSS / 1024;
+  const cpu = (userCPUTime + systemCPUTime) / 1e6;
   console.log(
     `judging ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
   );

@@ -21,7 +21,8 @@ import { readCredentials } from '../test/system/clients/environment.ts';
 import { peakMib } from './cpu.ts';
 
 /** The defaults of the AWS CLI. */
-const [PART_MIB, PARTS_AT_ONCE] = [8, 10];
+const PART_MIB = 8;
+const PARTS_AT_ONCE = 10;
 const LIMIT_MIB = 300;
 const parts = Math.ceil(Number(process.argv[2] ?? 1024) / PART_MIB);
 const Body = randomBytes(PART_MIB * MIB);

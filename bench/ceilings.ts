@@ -18,7 +18,9 @@ import { encryptsWith, makeKey, signedRequests } from './workload.ts';
 const SECONDS = Number(process.env.TURN_SECONDS ?? 5);
 const WRITERS = 3;
 const SETTINGS = { fsync: 'on', shared_buffers: '128MB' };
-const [content, mac, data] = [randomBytes(700), randomBytes(32), randomBytes(900)];
+const content = randomBytes(700);
+const mac = randomBytes(32);
+const data = randomBytes(900);
 const amounts = {
   rowCount: 1,
   rowBytes: content.length,

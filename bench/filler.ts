@@ -97,7 +97,8 @@ const writeTile = (rows: Rows, level: number, index: number, hashes: Buffer) =>
 
 /** Bundles differ only in their first leaf, so that 100 million leaves need few hashes. Returns the edge of their tree. */
 async function writeBundles(data: string, rows: Rows, count: number): Promise<TreeEdge> {
-  const [blank, above] = [blankTile(0), blankTile(1)];
+  const blank = blankTile(0);
+  const above = blankTile(1);
   const roots: Buffer[] = [];
   for (let number = 0; number < count; number += 1) {
     const leaves = Buffer.concat([hash('sha256', String(number), 'buffer'), blank.subarray(HASH_SIZE)]);

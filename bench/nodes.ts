@@ -98,7 +98,8 @@ for (const count of counts) {
       turns.push([await onSqlite(operation), await onNodes(operation)]);
     // The first round only warms up.
     turns.shift();
-    const [sqlite, shared] = [median(turns.map(([us]) => us)), median(turns.map(([, us]) => us))];
+    const sqlite = median(turns.map(([us]) => us));
+    const shared = median(turns.map(([, us]) => us));
     const [journal] = await sql<{ bytes: number }>(url, JOURNAL_BYTES);
     console.log(
       `${operation} on ${count} node(s): ${shared.toFixed(0)} µs of CPU for each call, ${(shared / sqlite).toFixed(2)} times ` +

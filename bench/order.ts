@@ -47,7 +47,8 @@ async function measure({ data, pid }: TestServer): Promise<void> {
   const [began, cpuBefore = 0, before] = [performance.now(), cpuSeconds(pid), peakMib(pid)];
   await runApproved(data, 'ProduceOrder', order);
   const { Bytes } = await waitForArchive(data, order.OrderId);
-  const [seconds, cpu] = [(performance.now() - began) / 1000, (cpuSeconds(pid) ?? 0) - cpuBefore];
+  const seconds = (performance.now() - began) / 1000;
+  const cpu = (cpuSeconds(pid) ?? 0) - cpuBefore;
   console.log(`${Bytes / MIB} MiB in ${seconds.toFixed(1)} s and ${cpu.toFixed(1)} CPU-seconds`);
   console.log(`Peak memory of the front: ${peakMib(pid)} MiB, and ${before} MiB before the order`);
   await Array.fromAsync(readArchive(data, order.OrderId), ({ length }) => length);

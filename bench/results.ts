@@ -48,7 +48,8 @@ export interface Report {
 export const quantile = (values: readonly number[], share: number): number => {
   const sorted = values.toSorted((a, b) => a - b);
   const index = (sorted.length - 1) * share;
-  const [low, high] = [sorted[Math.floor(index)] ?? 0, sorted[Math.ceil(index)] ?? 0];
+  const low = sorted[Math.floor(index)] ?? 0;
+  const high = sorted[Math.ceil(index)] ?? 0;
   return low + (high - low) * (index - Math.floor(index));
 };
 

@@ -72,7 +72,9 @@ async function fill(server: TestServer, credentials: Credentials, keys: number):
 
 async function measure({ name, checkout }: Subject, keys: number): Promise<void> {
   const folder = join(CACHE, `${name}-${keys}`);
-  const [data, seal, record] = [join(folder, 'data'), join(folder, 'seal'), join(folder, 'filled.json')];
+  const data = join(folder, 'data');
+  const seal = join(folder, 'seal');
+  const record = join(folder, 'filled.json');
   const isNew = !existsSync(record);
   if (isNew) rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true, mode: 0o711 });
@@ -105,7 +107,8 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
         { KeyId: keyIds[i], RotationPeriodInDays: 100 + round },
       ]);
       await server[end]();
-      const [began, cpuBefore] = [performance.now(), databaseCpu()];
+      const began = performance.now();
+      const cpuBefore = databaseCpu();
       server = await start();
       await callMany(server, credentials, 1, () => ['Encrypt', { KeyId: keyIds[0], Plaintext: 'AA==' }]);
       wall.push((performance.now() - began) / 1000);

@@ -76,7 +76,8 @@ try {
   });
   const seconds = (performance.now() - started) / 1000;
   const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(String(stdout));
-  const [mib, cpu] = [maxRSS / 1024, (userCPUTime + systemCPUTime) / 1e6];
+  const mib = maxRSS / 1024;
+  const cpu = (userCPUTime + systemCPUTime) / 1e6;
   console.log(
     `verifying ${entries} entries took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
   );

@@ -10,7 +10,8 @@ import { makeKey, makeWorkload } from '../workload.ts';
 import type { Group, Subject } from './group.ts';
 import { kmsSubject } from './kms-subjects.ts';
 
-const [IDLE, FLOODED] = ['idle', 'flooded'];
+const IDLE = 'idle';
+const FLOODED = 'flooded';
 const CONNECTIONS = 256;
 const DRAIN_TRIES = 60;
 

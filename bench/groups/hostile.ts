@@ -17,7 +17,8 @@ const names = [...hostileCalls, ...hostileReads].map(({ name }) => name);
 
 /** Returns the milliseconds of the slowest health check before `request` settled. */
 async function longestWait({ port }: Target, request: Promise<unknown>): Promise<number> {
-  let [longest, isSettled] = [0, false];
+  let longest = 0;
+  let isSettled = false;
   void Promise.allSettled([request]).then(() => {
     isSettled = true;
   });

@@ -32,14 +32,17 @@ const trial = (operation: OperationName, count: number, work: () => unknown): Tr
     {
       name: NAME,
       async turn(seconds) {
-        const [started, cpu, latencies] = [performance.now(), process.cpuUsage(), createHistogram()];
+        const started = performance.now();
+        const cpu = process.cpuUsage();
+        const latencies = createHistogram();
         while (performance.now() - started < seconds * 1000) {
           const began = process.hrtime.bigint();
           await work();
           latencies.record(process.hrtime.bigint() - began);
         }
         const { user, system } = process.cpuUsage(cpu);
-        const [answers, elapsed] = [latencies.count * count, (performance.now() - started) / 1000];
+        const answers = latencies.count * count;
+        const elapsed = (performance.now() - started) / 1000;
         const ms = (percentile: number) => latencies.percentile(percentile) / 1e6 / count;
         return {
           seconds: elapsed,

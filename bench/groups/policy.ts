@@ -53,8 +53,10 @@ const subject = (name: string, policies: Policies, caller: string): Subject => {
   return {
     name,
     async turn(seconds): Promise<Measurement> {
-      const [started, cpu] = [performance.now(), process.cpuUsage()];
-      let [answers, errors] = [0, 0];
+      const started = performance.now();
+      const cpu = process.cpuUsage();
+      let answers = 0;
+      let errors = 0;
       while (performance.now() - started < seconds * 1000)
         for (let i = 0; i < BATCH; i++) isAllowed() ? answers++ : errors++;
       const elapsed = (performance.now() - started) / 1000;

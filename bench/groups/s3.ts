@@ -72,7 +72,8 @@ const fill = async (bucket: Bucket, size: Size): Promise<void> => {
   for (const path of paths) {
     (await send(target, s3Message('PUT', path, headers), piece, size.pieces)).resume();
   }
-  const [expected, found] = [createHash('sha256'), createHash('sha256')];
+  const expected = createHash('sha256');
+  const found = createHash('sha256');
   for (let index = 0; index < size.pieces; index += 1) expected.update(piece);
   const answer = await send(target, s3Message('GET', paths[0] ?? ''));
   for await (const chunk of answer) found.update(chunk);

@@ -19,7 +19,10 @@ import { freePort } from '../server.ts';
 import type { Workbench } from '../workbench.ts';
 import type { Group, Trial } from './group.ts';
 
-const [NBDKIT, NO_TLS, VOLUME, MANY] = ['nbdkit', 'nbdkit-no-tls', 'volume', '50-volumes'];
+const NBDKIT = 'nbdkit';
+const NO_TLS = 'nbdkit-no-tls';
+const VOLUME = 'volume';
+const MANY = '50-volumes';
 const MIB = 2 ** 20;
 const SIZE = 256 * MIB;
 const loads = [

@@ -100,7 +100,8 @@ export interface KmsArn extends AccountRegion {
 export function parseKmsArn(text: string): KmsArn | undefined {
   const arn = parseArn(text);
   if (arn?.partition !== PARTITION || arn.service !== 'kms') return undefined;
-  const [region, account] = [parseRegion(arn.region), parseAccountId(arn.account)];
+  const region = parseRegion(arn.region);
+  const account = parseAccountId(arn.account);
   return region && account && { region, account, resource: arn.resource };
 }
 

@@ -34,7 +34,8 @@ const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 /** Formats a size in binary units, such as `1.5 MiB`. */
 export function readableSize(bytes: number): string {
   if (bytes === 1) return '1 byte';
-  let [size, unit] = [bytes, 0];
+  let size = bytes;
+  let unit = 0;
   for (; size >= 1024 && unit < UNITS.length - 1; unit++) size /= 1024;
   return `${unit === 0 ? size : size.toFixed(1)} ${UNITS[unit]}`;
 }

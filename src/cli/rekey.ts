@@ -64,10 +64,8 @@ async function rekey(objects: string, options: Options): Promise<void> {
     if (error instanceof ApiFailure) return undefined;
     throw error;
   });
-  const [IsDefaultKey, Backups] = [
-    await isDefaultKey(plan, bucket),
-    await findBackups(plan.api, options.data),
-  ];
+  const IsDefaultKey = await isDefaultKey(plan, bucket);
+  const Backups = await findBackups(plan.api, options.data);
   if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
     process.exitCode = EXIT_INCOMPLETE;
   if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, Uploads, IsDefaultKey, Backups });

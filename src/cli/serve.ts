@@ -167,7 +167,8 @@ const howToUseDev = (endpoint: string): readonly string[] => [
 ];
 
 function howToUse(data: string): readonly string[] {
-  const [credentials, config] = [join(data, 'credentials'), join(data, 'config')];
+  const credentials = join(data, 'credentials');
+  const config = join(data, 'config');
   if (!existsSync(credentials) || !existsSync(config)) {
     return [
       `To make an access key: lockholm account create-access-key 000000000000 --data ${quoteForShell(data)}`,

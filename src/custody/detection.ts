@@ -29,7 +29,8 @@ export function createDetection(judged: Judged, clauses: readonly Clause[]): Det
   const inOperatorsLog = clauses.filter(
     (clause) => !loggedRules.has(clause.rule) || !isLoggedIndependently(clause, independent),
   );
-  const [byNobody, byOperator] = [judged.solve(unlogged), judged.solve(inOperatorsLog)];
+  const byNobody = judged.solve(unlogged);
+  const byOperator = judged.solve(inOperatorsLog);
   return (coalition, question) => {
     const can = (ways: typeof byNobody) => coversAny(coalition, ways.get(goal(question)) ?? []);
     if (can(byNobody)) return 'nobody';

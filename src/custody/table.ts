@@ -34,7 +34,8 @@ export function verdictsOf(judged: Judged): (actor: Actor, question: Question) =
   const now = verdictsFrom(judged, judged.now);
   const next = judged.nextStart === judged.now ? now : verdictsFrom(judged, judged.nextStart);
   return (actor, question) => {
-    const [today, later] = [now(actor, question), next(actor, question)];
+    const today = now(actor, question);
+    const later = next(actor, question);
     return JSON.stringify(today) === JSON.stringify(later)
       ? { now: today }
       : { now: today, fromNextStart: later };

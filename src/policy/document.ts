@@ -162,7 +162,8 @@ function refuseUnknown(fields: Fields, known: ReadonlySet<string>, where: string
 
 /** Returns an element or its `Not` form. Throws PolicyError if the statement has both. */
 function eitherOf(statement: Fields, name: string, where: string): readonly [value: unknown, not: boolean] {
-  const [plain, inverse] = [statement[name], statement[`Not${name}`]];
+  const plain = statement[name];
+  const inverse = statement[`Not${name}`];
   if (plain !== undefined && inverse !== undefined)
     throw new PolicyError(`${where} must not have both ${name} and Not${name}.`);
   return inverse === undefined ? [plain, false] : [inverse, true];

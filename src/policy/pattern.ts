@@ -34,7 +34,8 @@ export function valuesOfKey(key: string, { context, budget }: Evaluation): Condi
  */
 const ANY = '\ufffe';
 const ONE = '\uffff';
-const [ANY_CODE, ONE_CODE] = [ANY.charCodeAt(0), ONE.charCodeAt(0)];
+const ANY_CODE = ANY.charCodeAt(0);
+const ONE_CODE = ONE.charCodeAt(0);
 const WILDCARDS = /[\ufffe\uffff]/;
 
 interface Variable {
@@ -206,7 +207,8 @@ function matchesByAutomaton(wildcards: string, text: string, budget: StepBudget)
     BigInt(
       `0b0${Array.from({ length: pattern.length }, (_, i) => (pattern.at(-1 - i) === character ? 1 : 0)).join('')}`,
     );
-  const [any, one] = [bitsOf(ANY), bitsOf(ONE)];
+  const any = bitsOf(ANY);
+  const one = bitsOf(ONE);
   const advancing = new Map<string, bigint>();
   let states = 1n | ((any & 1n) << 1n);
   for (const character of text) {
@@ -232,7 +234,8 @@ export type ArnPattern = readonly Pattern[];
 /** Splits an ARN pattern at colons, except within a variable or the resource. Missing parts match anything. */
 export function compileArnPattern(text: string, variables: boolean): ArnPattern {
   const parts: string[] = [];
-  let [start, braces] = [0, false];
+  let start = 0;
+  let braces = false;
   for (let i = 0; i < text.length && parts.length < ARN_PARTS - 1; i++) {
     if (variables && text.startsWith('${', i)) braces = true;
     else if (text[i] === '}') braces = false;

@@ -134,7 +134,8 @@ test('the report shows the size, the baseline and bytes per second', () => {
 test('compares two builds by CPU time, and swaps their order in each pair', async (t) => {
   t.mock.method(console, 'error', () => undefined);
   const options = optionsOf('--against', 'HEAD', '--only', 'ours', '--rounds', '3');
-  const [now, then] = [new Workbench(options), new Workbench(options, 'elsewhere')];
+  const now = new Workbench(options);
+  const then = new Workbench(options, 'elsewhere');
   // The warm-up of both builds, then three pairs.
   const rates = [1, 1, 90, 100, 100, 80, 70, 100];
   const order: string[] = [];

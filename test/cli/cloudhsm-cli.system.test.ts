@@ -126,7 +126,8 @@ test('the keys of a pair share an id that no other pair has, unless ids are give
     );
     return [made.public_key.attributes.id, made.private_key.attributes.id];
   };
-  const [first, second] = [await ids(), await ids()];
+  const first = await ids();
+  const second = await ids();
   assert.equal(first[0], first[1]);
   assert.notEqual(first[0], second[0]);
   assert.deepEqual(await ids(' --private-attributes id=0x07'), ['0x07', '0x07']);

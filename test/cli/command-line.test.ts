@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import { withTarget } from '../../src/cli/command-line.ts';
 
 test('a printed command gets those flags of the current one that it accepts', () => {
-  const [tenant, operator] = [{ profile: 'a $&' }, { data: '/srv/data' }];
+  const tenant = { profile: 'a $&' };
+  const operator = { data: '/srv/data' };
   for (const [line, target, expected = line] of [
     [
       'lockholm policy remove-statement ARN -- -x',

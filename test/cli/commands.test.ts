@@ -49,7 +49,8 @@ test('version prints the version', async () => {
 });
 
 test('help and version work as commands and as flags', async () => {
-  const [byWord, byFlag] = [await run('help'), await run('--help')];
+  const byWord = await run('help');
+  const byFlag = await run('--help');
   assert.deepEqual([byWord.code, byWord.stdout], [0, byFlag.stdout]);
   assert.match((await run('help', 'status')).stdout, /^Usage: lockholm status/);
   assert.deepEqual(await run('--version'), await run('admin', 'version'));

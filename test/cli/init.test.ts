@@ -113,7 +113,8 @@ test('a system service is told how to write to a new folder', async () => {
 });
 
 test('a terminal gets questions, and a wrong answer is asked for again', async () => {
-  const [input, output] = [Object.assign(new PassThrough(), { isTTY: true }), new PassThrough()];
+  const input = Object.assign(new PassThrough(), { isTTY: true });
+  const output = new PassThrough();
   const typed = ['Atlantis', 'Germany', '', 'nobody'];
   output.setEncoding('utf8').on('data', (text: string) => {
     if (text.endsWith(': '))
@@ -175,7 +176,9 @@ test('admin set writes no invalid settings', async () => {
 });
 
 test('doctor reports each defect of a stopped server, with a command', async (t) => {
-  const [data, seal, backup] = [at('disk'), at('stick/seal'), at('backup')];
+  const data = at('disk');
+  const seal = at('stick/seal');
+  const backup = at('backup');
   const config = at('doctor.yaml');
   writeFileSync(config, (await planOf({ data, seal, backup, 'recovery-folder': at('safe') })).settingsText);
   createSealFile(seal);

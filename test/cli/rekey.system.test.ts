@@ -76,7 +76,8 @@ for (const size of [10, partSize + 10])
     const race = async (change: () => Promise<unknown>) => {
       await s3.putObject({ ...object, Body, Metadata: { author: 'ann' } });
       const api = new ApiClient(await loadProfile({ data }, {}));
-      const [send, changes] = [api.s3.bind(api), [change]];
+      const send = api.s3.bind(api);
+      const changes = [change];
       api.s3 = async (request) => {
         if (size > partSize ? request.body : request.method === 'PUT') await changes.pop()?.();
         return send(request);
@@ -136,7 +137,8 @@ test('the lock of a concurrent write with the same content is not dropped silent
 });
 
 test('removing a statement by position twice does not remove the next one', async () => {
-  const [Bucket, Resource] = ['shared', 'arn:aws:s3:::shared'];
+  const Bucket = 'shared';
+  const Resource = 'arn:aws:s3:::shared';
   const Statement = ['s3:ListBucket', 's3:GetBucketTagging'].map((Action) => ({
     Effect: 'Allow',
     Principal: { AWS: keyArn.split(':')[4] },

@@ -92,7 +92,8 @@ test('a missing folder for the seal is not created', async () => {
 });
 
 test('a first start with an unusable seal creates nothing', async () => {
-  const [seal, data] = [join(folder, 'seal-link'), join(folder, 'unmade')];
+  const seal = join(folder, 'seal-link');
+  const data = join(folder, 'unmade');
   symlinkSync(join(server.data, 'seal'), seal);
   await refused(/lockholm: The seal .* is a symbolic link.*--seal/, 1, '--seal', seal, '--data', data);
   assert.equal(existsSync(data), false);

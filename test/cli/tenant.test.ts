@@ -30,7 +30,8 @@ const newAccount = async (Name: string) =>
   parseJoinFile(
     (await callOperator(server.data, 'CreateAccount', { Name, WithJoinFile: true })).JoinFile ?? '',
   );
-const [shop, bank] = [await newAccount('shop'), await newAccount('bank')];
+const shop = await newAccount('shop');
+const bank = await newAccount('bank');
 const path = (name: string) => join(folder.path, name);
 const env = { HOME: folder.path, AWS_CONFIG_FILE: path('config'), AWS_SHARED_CREDENTIALS_FILE: path('keys') };
 const joinWith = (file: object) => lockholm(['account', 'join', '-'], { env, input: JSON.stringify(file) });

@@ -84,8 +84,13 @@ test('a legal order appears with its approvers', async (t) => {
   await request('s3', '/mail/a', { method: 'PUT', body: 'x' });
   const Recipient = await identityToRecipient(await generateIdentity());
   const order = await callOperator(server.data, 'OpenOrder', {
-    ...{ AccountId: FIRST_ACCOUNT, Authority: 'Example Court', Law: 'US', Basis: MARKUP },
-    ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://mail'] },
+    AccountId: FIRST_ACCOUNT,
+    Authority: 'Example Court',
+    Law: 'US',
+    Basis: MARKUP,
+    DocumentHash: '0'.repeat(64),
+    Recipient,
+    Scope: ['s3://mail'],
   });
   await runApproved(server.data, 'ProduceOrder', order);
 

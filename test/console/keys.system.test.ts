@@ -39,7 +39,8 @@ async function createKey(alias: string, input: object = {}): Promise<KeyMetadata
 }
 
 test('the wizard creates a key that its user can use and its administrator can manage, and so does its command', async (t) => {
-  const [ada, uma] = [await createUser('ada', []), await createUser('uma', [])];
+  const ada = await createUser('ada', []);
+  const uma = await createUser('uma', []);
   const page = await open(t, '/keys');
   await sees(page, 'You have no customer managed keys');
   await link(page, 'Create key').click();
@@ -367,7 +368,8 @@ test('10,000 keys with aliases cost one call for each page of a listing, and one
     calls.push(name);
     if (name !== 'ListKeys' && name !== 'ListAliases') return route.continue();
     const { Marker = '0', Limit } = route.request().postDataJSON();
-    const [start, size] = [Number(Marker), Math.min(Limit, name === 'ListKeys' ? 1000 : 100)];
+    const start = Number(Marker);
+    const size = Math.min(Limit, name === 'ListKeys' ? 1000 : 100);
     const numbers = Array.from({ length: size }, (_, i) => start + i);
     const Keys = numbers.map((i) => ({
       KeyId: idOf(i),

@@ -188,7 +188,8 @@ test('a session keeps the limits of a role session, and ends with the role', asy
 });
 
 test('a session obtains no other session and no root access key, and ends at sign-out or revocation', async () => {
-  const [session, other] = [await redeem(await createLink(root)), await redeem(await createLink(root))];
+  const session = await redeem(await createLink(root));
+  const other = await redeem(await createLink(root));
   const { json, query } = inConsole(session);
   await assert.rejects(json('lockholm', 'Lockholm.CreateSignInLink'), NOT_SERVED);
   await assert.rejects(query('sts', 'GetSessionToken'), NOT_SERVED);
@@ -260,7 +261,8 @@ test('a session itself cannot use a KMS key, get the key to a volume, or set the
 
 test('a Deny by address applies to each call of a session, but cannot prevent its sign-out', async () => {
   const key = await api.createUser('cat', ['lockholm:CreateSignInLink', 'iam:ListUsers']);
-  const [session, link] = [await redeem(await createLink(key)), await createLink(key)];
+  const session = await redeem(await createLink(key));
+  const link = await createLink(key);
   const Condition = { IpAddress: { 'aws:SourceIp': '127.0.0.0/8' } };
   await api.query('iam', 'PutUserPolicy', {
     UserName: 'cat',
@@ -292,7 +294,8 @@ test('no link or session is in the log or the data folder, or survives a restart
 });
 
 test('a taken default port gets a warning, and a taken chosen port stops the start', async (t) => {
-  const [taken, free] = [createServer().listen(4567, '127.0.0.1'), createServer().listen(0, '127.0.0.1')];
+  const taken = createServer().listen(4567, '127.0.0.1');
+  const free = createServer().listen(0, '127.0.0.1');
   t.after(() => taken.close());
   // If another program has the port, it is taken as well.
   await Promise.allSettled([once(taken, 'listening'), once(free, 'listening')]);

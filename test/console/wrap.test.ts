@@ -20,7 +20,8 @@ test('the examples of RFC 5649, section 6', async () => {
 
 test('it agrees with OpenSSL for every padding, and for the size of an RSA key', async () => {
   for (const length of [...Array.from({ length: 17 }, (_, i) => i + 1), 2375]) {
-    const [key, material] = [randomBytes(32), randomBytes(length)];
+    const key = randomBytes(32);
+    const material = randomBytes(length);
     const cipher = createCipheriv('id-aes256-wrap-pad', createSecretKey(key), Buffer.from('a65959a6', 'hex'));
     const expected = Buffer.concat([cipher.update(material), cipher.final()]).toString('hex');
     assert.equal(await wrap(key, material), expected, `${length} bytes`);

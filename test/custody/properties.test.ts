@@ -95,7 +95,8 @@ test('adding a party or a positive fact never removes an ability', () => {
       }
     }
     for (const question of questions) {
-      const [less, more] = [able(before, question), able(after, question)];
+      const less = able(before, question);
+      const more = able(after, question);
       assert.ok(less.every((can, index) => can <= (more[index] ?? 0)));
     }
   }

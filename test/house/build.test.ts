@@ -40,7 +40,8 @@ test('the build has every program and migration, and runs', () => {
 
 /** As npm installs it: by a link elsewhere, on a machine whose own Node is too old. */
 function run(args: readonly string[]): string {
-  const [path, link] = [join(folder, 'old node'), join(folder, 'linked')];
+  const path = join(folder, 'old node');
+  const link = join(folder, 'linked');
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, 'node'), '#!/bin/sh\necho false\n', { mode: 0o755 });
   rmSync(link, { force: true });

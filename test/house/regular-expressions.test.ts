@@ -41,7 +41,8 @@ const withShortCounts = (source: string): string =>
   source.replace(
     /(?<!\\u?)\{(\d+)(?:,(\d*))?\}/g,
     (whole, from: string, to: string | undefined, at: number) => {
-      const [min, max] = [Number(from), to === '' ? Number.POSITIVE_INFINITY : Number(to ?? from)];
+      const min = Number(from);
+      const max = to === '' ? Number.POSITIVE_INFINITY : Number(to ?? from);
       if (max <= 4) return whole;
       if (source[at - 1] === ')' || max - min > 8) return min === 0 ? '*' : '+';
       return min === max ? '{2}' : `{${Math.min(min, 1)},2}`;

@@ -22,7 +22,9 @@ import { rounds, seeded } from '../support/random.ts';
 
 const account = '111111111111' as AccountId;
 const OTHER = '222222222222' as AccountId;
-const [IAM, STS, BUCKET] = [`arn:aws:iam::${account}`, `arn:aws:sts::${account}`, 'arn:aws:s3:::b'];
+const IAM = `arn:aws:iam::${account}`;
+const STS = `arn:aws:sts::${account}`;
+const BUCKET = 'arn:aws:s3:::b';
 const ann = { account, id: 'AIDAAAAAAAAAAAAAAAAAA', name: 'ann', path: '/' } as User;
 const app = { account, id: 'AROAAAAAAAAAAAAAAAAAA', name: 'app', path: '/', trust: '' } as Role;
 
@@ -88,7 +90,8 @@ const some = <T>(make: () => T, most: number): T[] => Array.from({ length: 1 + b
 const element = (name: string, value: unknown) => ({ [below(5) === 0 ? `Not${name}` : name]: value });
 
 function randomCondition() {
-  const [[key, values], operator] = [pick(conditionValues), pick(operators)];
+  const [key, values] = pick(conditionValues);
+  const operator = pick(operators);
   const name = key.endsWith('Arn') && below(2) === 0 ? operator.replace('String', 'Arn') : operator;
   return { [name]: { [key]: pick(operator === 'Null' ? ['true', 'false'] : values) } };
 }

@@ -22,7 +22,8 @@ const user: Caller = {
 const otherUser: Caller = { ...user, arn: `${IAM}:user/bob`, principalId: 'AIDABBBBBBBBBBBBBBBBB' };
 
 test('a statement matches each kind of caller only under its own names', () => {
-  const [provider, service] = [`${IAM}:oidc-provider/issuer.example`, 'xks.amazonaws.com'];
+  const provider = `${IAM}:oidc-provider/issuer.example`;
+  const service = 'xks.amazonaws.com';
   const matchOf = (caller: Caller, Principal: object) =>
     compile(
       JSON.stringify({ Statement: { Effect: 'Allow', Action: '*', Principal } }),
@@ -114,7 +115,8 @@ test('an empty value counts as an empty set', () => {
 });
 
 test('a pattern that would spend the budget on backtracking is still decided', () => {
-  const [pattern, value] = [`*${'a'.repeat(2000)}b`, 'a'.repeat(10_000)];
+  const pattern = `*${'a'.repeat(2000)}b`;
+  const value = 'a'.repeat(10_000);
   assert.equal(applies('Allow', 'StringLike', pattern, value), false);
   assert.equal(applies('Allow', 'StringLike', pattern, `${value}b`), true);
 });

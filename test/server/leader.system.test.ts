@@ -285,8 +285,13 @@ test('an approval is spent once, and any node exports and discards the archive o
   assert.deepEqual(runs.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
 
   const order = await callOperator(follower.data, 'OpenOrder', {
-    ...{ AccountId, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-    ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://papers/'] },
+    AccountId,
+    Authority: 'Example Court',
+    Law: 'US',
+    Basis: 'a warrant',
+    DocumentHash: '0'.repeat(64),
+    Recipient,
+    Scope: ['s3://papers/'],
   });
   await sql(database, 'ALTER TABLE lockholm.order_archive ADD CONSTRAINT broken CHECK (false)');
   await runApproved(follower.data, 'ProduceOrder', order);

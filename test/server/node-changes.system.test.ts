@@ -52,7 +52,8 @@ await initRepository(path('repository'), 'repo');
 const common = ['--store', url, '--backup', path('repository')];
 const SEAL_COMMAND = `seal-command: echo ${'k'.repeat(40)}\n`;
 writeFileSync(path('b.yaml'), SEAL_COMMAND);
-const [a, b] = [await start('a', ...common), await start('b', ...common, '--config', path('b.yaml'))];
+const a = await start('a', ...common);
+const b = await start('b', ...common, '--config', path('b.yaml'));
 
 const kms = ({ endpoint }: TestServer) =>
   new KMS({ endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });

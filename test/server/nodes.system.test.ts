@@ -35,7 +35,8 @@ const clientOf = ({ endpoint }: TestServer) => ({
   credentials: cluster.credentials,
   maxAttempts: 1,
 });
-const [onA, onB] = [new KMS(clientOf(a)), new KMS(clientOf(b))];
+const onA = new KMS(clientOf(a));
+const onB = new KMS(clientOf(b));
 const Plaintext = Buffer.from('hello');
 
 test('nodes that start together share one domain and apply the init file once', async () => {

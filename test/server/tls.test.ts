@@ -87,7 +87,8 @@ async function shown(server: TestServer, ca: string): Promise<string> {
 test('a configured certificate is used, and reloaded when it changes', async () => {
   const authority = await openLocalAuthority(folder);
   const ca = readFileSync(join(folder, 'tls', 'ca.pem'), 'utf8');
-  const [cert, key] = [join(folder, 'server.pem'), join(folder, 'server.key')];
+  const cert = join(folder, 'server.pem');
+  const key = join(folder, 'server.key');
   const issue = () => {
     const made = authority.issue([]);
     writeFileSync(key, made.key);
@@ -114,7 +115,8 @@ test('a configured certificate is used, and reloaded when it changes', async () 
 });
 
 test('a first start names a missing certificate or repository in one line, and creates nothing', async () => {
-  const [data, missing] = [join(folder, 'refused'), join(folder, 'missing')];
+  const data = join(folder, 'refused');
+  const missing = join(folder, 'missing');
   for (const [args, expected] of [
     [
       ['--tls-cert', missing, '--tls-key', missing],

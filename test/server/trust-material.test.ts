@@ -50,8 +50,10 @@ const kinds: Record<TrustUse, Kind> = {
 
 /** Returns a certificate that has `days` left, and its key. */
 function certificate(days: number) {
-  const [key, name] = [newKey(), distinguishedName({ CN: 'example' })];
-  const [from, to] = [new Date(Date.now() - 1000 * DAY_MS), new Date(Date.now() + days * DAY_MS)];
+  const key = newKey();
+  const name = distinguishedName({ CN: 'example' });
+  const from = new Date(Date.now() - 1000 * DAY_MS);
+  const to = new Date(Date.now() + days * DAY_MS);
   return {
     cert: issueCertificate({ spki: spkiOfKey(key), subject: name, issuer: name, issuerKey: key, from, to }),
     key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),

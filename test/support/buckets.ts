@@ -86,7 +86,8 @@ export async function startLockholmStore(kept?: StorePlace): Promise<TestStore> 
 export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
   const folder = kept?.folder ?? mkdtempSync(join(tmpdir(), 'lockholm-seaweedfs-'));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const [id, secret] = ['upstream', randomUUID()];
+  const id = 'upstream';
+  const secret = randomUUID();
   const file = join(folder, 'credentials');
   writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n`, {
     mode: 0o600,

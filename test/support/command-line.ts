@@ -29,7 +29,8 @@ export async function lockholm(
     ...(cwd === undefined ? {} : { cwd }),
   });
   child.stdin?.end(input);
-  let [stdout, stderr] = ['', ''];
+  let stdout = '';
+  let stderr = '';
   child.stdout?.setEncoding('utf8').on('data', (chunk) => {
     stdout += chunk;
   });

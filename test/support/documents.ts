@@ -32,7 +32,8 @@ export async function runShell(
     ...options,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  let [stdout, stderr] = ['', ''];
+  let stdout = '';
+  let stderr = '';
   shell.stdout.on('data', (chunk) => {
     stdout += chunk;
   });

@@ -24,10 +24,8 @@ export function ebsClient(sendRaw: S3Call, common: S3Options = {}) {
     options: S3Options = {},
   ) {
     const binding = http[operation];
-    const [query, headers] = [
-      new URLSearchParams(),
-      { 'Content-Type': 'application/json', ...options.headers } as Record<string, string>,
-    ];
+    const query = new URLSearchParams();
+    const headers = { 'Content-Type': 'application/json', ...options.headers } as Record<string, string>;
     let path: string = binding.requestUri;
     for (const [member, location, name] of binding.input) {
       if (input[member] === undefined || location === 'payload') continue;

@@ -13,7 +13,8 @@ export const withFaults = <Peer extends object>(peer: Peer, faults: NoInfer<Part
 
 /** Returns a stand-in on which calls of an asynchronous method wait for `resume`. `reached` resolves at the first. */
 export function pauseAt<Name extends string, Peer extends Record<Name, Method>>(peer: Peer, name: Name) {
-  const [reached, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const reached = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<void>();
   const wait: Method = async (...args) => {
     reached.resolve();
     await resumed.promise;

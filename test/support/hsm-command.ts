@@ -45,7 +45,8 @@ export class HsmCommands {
       LOCKHOLM_HSM_TRUST_ANCHOR: this.path('customerCA.crt'),
       XDG_STATE_HOME: this.path('state'),
     };
-    const [given, cwd] = [['hsm', ...args], this.#cluster.folder];
+    const given = ['hsm', ...args];
+    const cwd = this.#cluster.folder;
     const options = { env: { ...own, ...env }, cwd };
     return input === undefined
       ? inThisProcess(registerCommands, given, options)

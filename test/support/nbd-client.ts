@@ -10,8 +10,15 @@ export interface NbdTarget {
   readonly psk: Uint8Array;
 }
 
-export const [READ, WRITE, FLUSH, TRIM, WRITE_ZEROES, BLOCK_STATUS] = [0, 1, 3, 4, 6, 7];
-export const [STARTTLS, GO, ACK] = [5, 7, 1];
+export const READ = 0;
+export const WRITE = 1;
+export const FLUSH = 3;
+export const TRIM = 4;
+export const WRITE_ZEROES = 6;
+export const BLOCK_STATUS = 7;
+export const STARTTLS = 5;
+export const GO = 7;
+export const ACK = 1;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 export const be = (bytes: number, value: number | bigint): Buffer =>
@@ -94,7 +101,8 @@ export class NbdClient implements Disposable {
     this.socket.write(optionBytes(code, data));
     for (const before: Buffer[] = []; ; ) {
       const head = await this.receive(20);
-      const [type, body] = [head.readUInt32BE(12), await this.receive(head.readUInt32BE(16))];
+      const type = head.readUInt32BE(12);
+      const body = await this.receive(head.readUInt32BE(16));
       if (type === ACK || type >= 2 ** 31) return { type, before };
       before.push(body);
     }
@@ -153,7 +161,8 @@ export class NbdClient implements Disposable {
   async #readReply(): Promise<void> {
     const head = await this.receive(16);
     assert.equal(head.readUInt32BE(), 0x67446698);
-    const [error, cookie] = [head.readUInt32BE(4), Number(head.readBigUInt64BE(8))];
+    const error = head.readUInt32BE(4);
+    const cookie = Number(head.readBigUInt64BE(8));
     this.#replies.set(cookie, {
       error,
       data: await this.receive(error === 0 ? (this.#lengths[cookie] ?? 0) : 0),

@@ -69,7 +69,9 @@ function runTool({ module, environment, parameters }: TokenSettings, folder: str
 /** Creates an empty token. Disposing of it removes its folder. */
 export function createToken(kind: TokenKind): TestToken {
   const folder = mkdtempSync(join(tmpdir(), `lockholm-${kind}-`));
-  const [files, away, pinFile] = [join(folder, 'token'), join(folder, 'away'), join(folder, 'pin')];
+  const files = join(folder, 'token');
+  const away = join(folder, 'away');
+  const pinFile = join(folder, 'pin');
   mkdirSync(files);
   writeFileSync(pinFile, PIN, { mode: 0o600 });
   const settings = initializers[kind](files, pinFile);

@@ -62,7 +62,8 @@ export async function attachImage(
   key: Buffer | undefined,
   writer?: Writer,
 ) {
-  const [identity, psk] = [randomUUID(), randomBytes(32)];
+  const identity = randomUUID();
+  const psk = randomBytes(32);
   const { port } = await client.call('attach', {
     id,
     attachment: identity,

@@ -88,7 +88,8 @@ export async function startCarelessWitness() {
   const server = createServer(async (request, response) => {
     const body = await text(request);
     const note = parseNote(body.slice(body.indexOf('\n\n') + 2));
-    const [seconds, time] = [Math.floor(Date.now() / 1000), Buffer.alloc(8)];
+    const seconds = Math.floor(Date.now() / 1000);
+    const time = Buffer.alloc(8);
     time.writeBigUInt64BE(BigInt(seconds));
     const signature = sign(null, Buffer.from(`cosignature/v1\ntime ${seconds}\n${note.text}`), privateKey);
     response.writeHead(witness.status).end(signatureLine(key, Buffer.concat([time, signature])));

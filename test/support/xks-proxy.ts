@@ -79,7 +79,8 @@ export class FakeProxy {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const sent = await text(request).catch(() => '{}');
-    const [path, body] = [request.url ?? '', JSON.parse(sent)];
+    const path = request.url ?? '';
+    const body = JSON.parse(sent);
     this.requests.push({ path, body });
     const reply = this.#isSigned(request, sent)
       ? this.#answer(path, body)
@@ -127,7 +128,8 @@ export class FakeProxy {
 }
 
 function encrypt(key: Buffer, plaintext: Buffer, aad: Buffer): object {
-  const [metadata, iv] = [Buffer.from('version=1'), randomBytes(12)];
+  const metadata = Buffer.from('version=1');
+  const iv = randomBytes(12);
   const cipher = createCipheriv('aes-256-gcm', key, iv).setAAD(gcmAad(aad, metadata));
   const ciphertext = Buffer.concat([cipher.update(plaintext), cipher.final()]);
   const tag = cipher.getAuthTag();

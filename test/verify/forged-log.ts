@@ -14,7 +14,8 @@ import type { Entry } from '../../src/verify/tenant/evidence.ts';
 import type { Saved } from '../../src/verify/tenant/saved-state.ts';
 import { person, signedBy, testRules } from '../support/custodians.ts';
 
-export const [SERVER, LOG] = [randomUUID(), randomUUID()];
+export const SERVER = randomUUID();
+export const LOG = randomUUID();
 export const ACCOUNT = '111111111111';
 const origin = `lockholm/${SERVER}/${LOG}`;
 export const { publicKey, privateKey } = generateKeyPairSync('ed25519');
@@ -41,9 +42,19 @@ export const signedAs = (names: readonly string[], signatures: readonly string[]
 /** Returns an approval that ana requested. By default it is for RotateSeal, under `rules`. */
 export function approvalBy(names: readonly string[], more: Partial<Statement> = {}) {
   const statement: Statement = {
-    ...{ v: 1, server: SERVER, log: LOG, id: randomUUID(), action: 'seal', operation: 'RotateSeal' },
-    ...{ input: {}, effects: [`Act on account ${ACCOUNT}.`], requester: 'ana', reason: 'a test' },
-    ...{ notAfter: '2026-01-02T00:00:00Z', rules: nameOf(rules), ...more },
+    v: 1,
+    server: SERVER,
+    log: LOG,
+    id: randomUUID(),
+    action: 'seal',
+    operation: 'RotateSeal',
+    input: {},
+    effects: [`Act on account ${ACCOUNT}.`],
+    requester: 'ana',
+    reason: 'a test',
+    notAfter: '2026-01-02T00:00:00Z',
+    rules: nameOf(rules),
+    ...more,
   };
   const { signatures } = signedBy({ statement, signatures: [] }, ...names);
   const approvers = names.filter((name) => name !== 'ana' && name !== 'gus');
@@ -69,7 +80,8 @@ function rootOf(leaves: readonly Buffer[]): Buffer {
 function prove(leaves: readonly Buffer[], end: number, isOld: boolean, isLeftmost = true): Buffer[] {
   if (isOld ? end === leaves.length : leaves.length === 1)
     return isOld && !isLeftmost ? [rootOf(leaves)] : [];
-  const [left, right] = [leaves.slice(0, splitOf(leaves)), leaves.slice(splitOf(leaves))];
+  const left = leaves.slice(0, splitOf(leaves));
+  const right = leaves.slice(splitOf(leaves));
   return end <= left.length
     ? [...prove(left, end, isOld, isLeftmost), rootOf(right)]
     : [...prove(right, end - left.length, isOld, false), rootOf(left)];
@@ -81,7 +93,10 @@ export type Tamper = (reply: Record<string, unknown>, name: string) => unknown;
 const isDigest = ({ Envelope }: Entry) => Envelope.includes('"AccountDigest"');
 const leafOf = ({ Envelope }: Entry) => leafHash(Buffer.from(Envelope));
 export const expecting = (more: Partial<Expected> = {}): Expected => ({
-  ...{ key: undefined, witnesses: [], saved: undefined, acceptsLoss: false },
+  key: undefined,
+  witnesses: [],
+  saved: undefined,
+  acceptsLoss: false,
   ...more,
 });
 export const checkRecords = (records: readonly unknown[], expected: Partial<Expected> = {}) =>
@@ -107,13 +122,15 @@ export class ForgedLog {
     const Index = this.entries.length;
     const bytes = Buffer.from('s'.repeat(16) + JSON.stringify({ additionalEventData, ...body }));
     const Envelope = JSON.stringify({
-      ...{ account: ACCOUNT, body: hash('sha256', bytes), id: `e${Index}`, name, requestId: `r${Index}` },
-      ...{
-        resources: [],
-        time: new Date(Date.UTC(2026, 0, 1, 0, Index)),
-        type: 'LockholmEvent',
-        ...envelope,
-      },
+      account: ACCOUNT,
+      body: hash('sha256', bytes),
+      id: `e${Index}`,
+      name,
+      requestId: `r${Index}`,
+      resources: [],
+      time: new Date(Date.UTC(2026, 0, 1, 0, Index)),
+      type: 'LockholmEvent',
+      ...envelope,
     });
     this.entries.push({ Index, Envelope, Body: bytes.toString('base64') });
     return this;
@@ -134,7 +151,8 @@ export class ForgedLog {
   digest(more: object = {}): this {
     const { from, previous } = this.#chain;
     const leaves = this.entries.slice(from).flatMap((entry) => (isDigest(entry) ? [] : [leafOf(entry)]));
-    const [to, inForce] = [this.entries.length, this.rules.at(-1)];
+    const to = this.entries.length;
+    const inForce = this.rules.at(-1);
     const journal = { first: this.first, rules: inForce ? nameOf(inForce) : '', expiry: this.expiry };
     const facts = {
       from,

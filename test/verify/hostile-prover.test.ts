@@ -16,11 +16,9 @@ type Change = readonly [description: string, value: unknown];
 function* stretchesOf(list: readonly unknown[]): Generator<Change> {
   for (let from = 0; from < list.length; from++)
     for (let to = from + 1; to <= list.length; to++) {
-      const [stretch, rest, name] = [
-        list.slice(from, to),
-        list.toSpliced(from, to - from),
-        `${from} to ${to}`,
-      ];
+      const stretch = list.slice(from, to);
+      const rest = list.toSpliced(from, to - from);
+      const name = `${from} to ${to}`;
       yield [`${name} removed`, rest];
       yield [`${name} repeated`, list.toSpliced(to, 0, ...stretch)];
       if (to < list.length) yield [`${name} moved`, rest.toSpliced(from + 1, 0, ...stretch)];

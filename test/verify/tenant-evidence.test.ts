@@ -35,9 +35,12 @@ import {
 
 const vectors = join(import.meta.dirname, '../vectors');
 const records = await Array.fromAsync(readEvidence(join(vectors, 'log-export.jsonl')));
-const [head, entries, end] = [records[0] as Head, records.slice(1, -1) as Entry[], records.at(-1)];
+const head = records[0] as Head;
+const entries = records.slice(1, -1) as Entry[];
+const end = records.at(-1);
 const isNamed = (name: string) => (entry: Entry) => JSON.parse(entry.Envelope).name === name;
-const [isDigest, isWarrant] = [isNamed('AccountDigest'), isNamed('OrderItemDisclosed')];
+const isDigest = isNamed('AccountDigest');
+const isWarrant = isNamed('OrderItemDisclosed');
 const digests = entries.flatMap((entry, i) => (isDigest(entry) ? [i] : []));
 const stranger = (type: 'log' | 'witness') => verifierKey(type, 'stranger.test', Buffer.alloc(32, 9));
 
@@ -71,7 +74,8 @@ test('the recorded export is complete, and its state can be used again', async (
 });
 
 test('each change of the evidence is detected', async () => {
-  const [second, third] = [digests[1] ?? 0, digests[2] ?? 0];
+  const second = digests[1] ?? 0;
+  const third = digests[2] ?? 0;
   for (const [changed, message] of [
     [withEntries(entries.filter((entry) => !isWarrant(entry))), /covers \d+ entries, but the server gave/],
     [withWarrant(({ Body: _, ...entry }) => entry), /body of entry \d+ \(OrderItemDisclosed .* was withheld/],
@@ -231,7 +235,8 @@ test('pages of two reports cannot be joined, and the warnings of every page are 
   const report = unpackReport(JSON.parse(first.Report));
   const reporter = { page: async (after?: string) => ({ ...report, ...(after !== 'b' && { next: 'b' }) }) };
   const api = custodyApi({ tree } as never, reporter as never);
-  const [one, other] = [await api.ReportCustody({}), await api.ReportCustody({})];
+  const one = await api.ReportCustody({});
+  const other = await api.ReportCustody({});
   const rest = await api.ReportCustody({ After: one.Next });
   verifySignedReport([one, rest] as never, keyOf('any'));
   assert.throws(() => verifySignedReport([other, rest] as never, keyOf('any')), /does not continue/);

@@ -30,7 +30,8 @@ import { startServer } from '../support/server.ts';
 import { startCarelessWitness } from '../support/witness.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 
-const [ACME, RIVAL] = ['111111111111', '222222222222'];
+const ACME = '111111111111';
+const RIVAL = '222222222222';
 const folder = await mkdtemp(join(tmpdir(), 'lockholm-verify-'));
 const data = join(folder, 'data');
 
@@ -47,7 +48,8 @@ async function createAccount(AccountId: string, Name: string): Promise<Credentia
   const { AccessKey } = await callUnchecked<Made>(data, 'CreateAccount', { Name, AccountId });
   return { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
 }
-const [acme, rival] = [await createAccount(ACME, 'acme'), await createAccount(RIVAL, 'rival')];
+const acme = await createAccount(ACME, 'acme');
+const rival = await createAccount(RIVAL, 'rival');
 const env = {
   AWS_CONFIG_FILE: join(folder, 'config'),
   AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'),
@@ -82,15 +84,15 @@ await establishCustodians(data, {
 
 async function produceOrder(more = {}): Promise<string> {
   const order = await callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
-    ...{
-      AccountId: ACME,
-      Authority: 'Example Court',
-      Law: 'US',
-      Basis: 'a warrant',
-      DocumentHash: '0'.repeat(64),
-    },
+    AccountId: ACME,
+    Authority: 'Example Court',
+    Law: 'US',
+    Basis: 'a warrant',
+    DocumentHash: '0'.repeat(64),
     Recipient: await identityToRecipient(await generateIdentity()),
-    ...{ Scope: [], Ciphertexts: [{ KeyId, CiphertextBlob }], ...more },
+    Scope: [],
+    Ciphertexts: [{ KeyId, CiphertextBlob }],
+    ...more,
   });
   const request = await approvedRequest(data, 'ProduceOrder', { OrderId: order.OrderId });
   await runFile(data, request);

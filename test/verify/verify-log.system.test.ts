@@ -64,7 +64,8 @@ async function encrypt({ endpoint }: TestServer, credentials: TestNodes['credent
 }
 
 let server = await start('data', '--admin-listen', '127.0.0.1:0');
-const [credentials, spare] = [await createRootKey(server.data), await createRootKey(server.data)];
+const credentials = await createRootKey(server.data);
+const spare = await createRootKey(server.data);
 let newest: CheckpointFacts;
 
 /** Runs a command as the tenant. */
@@ -256,7 +257,8 @@ test('the tree moves to two nodes on PostgreSQL and back, and the tenant verifie
     return moved;
   }
   const store = ['--store', await postgres.createDatabase()];
-  const [a, b] = [await move(server, 'a', ...store), await start('b', ...store)];
+  const a = await move(server, 'a', ...store);
+  const b = await start('b', ...store);
   await Promise.all([a, b].map((node) => encrypt(node, credentials, 30)));
   await assertExit(tenantVerify(b, 'tenant', '--new'), 0, /It extends the saved one/);
   await assertExit(asTenant(a, 'audit', 'export', path('export'), '--state', path('tenant')), 0);

@@ -205,7 +205,8 @@ export class Load implements Round {
   };
 
   readonly advance: Round['advance'] = async (register, operation, send) => {
-    const [reader, writer] = [this.#pick(), this.#pick()];
+    const reader = this.#pick();
+    const writer = this.#pick();
     await this.#read(register, reader);
     register.sent += 1;
     await this.call(operation, send, writer);

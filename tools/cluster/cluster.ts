@@ -109,7 +109,8 @@ async function openFolder(folder: string): Promise<Choices> {
 function findPostgres(folder: string): string {
   const prefix = join(folder, 'postgres-programs');
   const { name, version } = NPM_POSTGRES;
-  const [installed, done] = [join(prefix, 'node_modules', name), join(prefix, 'complete')];
+  const installed = join(prefix, 'node_modules', name);
+  const done = join(prefix, 'complete');
   if (!existsSync(done)) {
     if (existsSync(join(postgresFolder(), 'postgres'))) return postgresFolder();
     console.log(`PostgreSQL is not installed, so it is fetched from npm: ${name}, a build by a third party`);

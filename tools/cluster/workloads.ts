@@ -98,7 +98,8 @@ export async function prepareWorkloads(first: Client): Promise<readonly Workload
       give: (round: Round, user: User, id: string) => Promise<(client: Client) => Promise<Reply>>,
     ): Workload =>
     async (round) => {
-      const [user, id] = [idleUsers.pop() ?? (await createUser(round)), randomUUID()];
+      const user = idleUsers.pop() ?? (await createUser(round));
+      const id = randomUUID();
       const revoke = await give(round, user, id);
       const input = { KeyId, Plaintext, EncryptionContext: { id } };
       const given = round.track(`right ${id} (2: revoked by ${operation})`, (client) =>

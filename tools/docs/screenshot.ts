@@ -38,7 +38,8 @@ await page.evaluate('document.fonts.ready');
 // The picture has only the question and its table, so that it is legible in the README's first screen.
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
 const table = (await page.locator('.ways').boundingBox()) ?? assert.fail('no table');
-const [x, y] = [table.x - MARGIN, title.y - MARGIN / 2];
+const x = table.x - MARGIN;
+const y = title.y - MARGIN / 2;
 const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN / 2 - y };
 await page.screenshot({ path, clip });
 console.log(`Wrote ${path}`);

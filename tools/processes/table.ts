@@ -29,7 +29,8 @@ function rowOf({ name, entries, secrets, opens }: Process): string {
 
 /** Returns the page with a current table. Throws if the page has no place for it. */
 export function withProcessTable(page: string): string {
-  const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
+  const begin = page.indexOf(BEGIN);
+  const end = page.indexOf(END);
   if (begin === -1 || end < begin)
     throw new Error(`docs/internals/processes.md lacks the lines ${BEGIN} and ${END}`);
   const table = [

@@ -12,7 +12,8 @@ const INTERRUPTED = 130;
 
 const { keep } = parseArgs({ options: { keep: { type: 'boolean', default: false } } }).values;
 const newFolder = (name: string) => mkdtemp(join(tmpdir(), `lockholm-${name}-`));
-const [folder, pages] = [await newFolder('tour'), await newFolder('custody')];
+const folder = await newFolder('tour');
+const pages = await newFolder('custody');
 
 let ended = false;
 /** The exit code, once the tour is complete. */

@@ -8,7 +8,9 @@ import type { DraftProps } from '../components/fields.tsx';
 import { KeyLink } from '../keys/key.tsx';
 import { KeyField } from '../keys/key-field.tsx';
 
-const [SSE_S3, SSE_KMS, DSSE_KMS] = ['AES256', 'aws:kms', 'aws:kms:dsse'];
+const SSE_S3 = 'AES256';
+const SSE_KMS = 'aws:kms';
+const DSSE_KMS = 'aws:kms:dsse';
 
 export interface Encryption {
   readonly algorithm: string;

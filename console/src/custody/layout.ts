@@ -80,7 +80,8 @@ function placeInDirection(
       }),
     ),
     edges: edges.map((edge) => {
-      const [start, end] = [port(edge.from, 1), port(edge.to, -1)];
+      const start = port(edge.from, 1);
+      const end = port(edge.to, -1);
       const route: readonly Point[] = graph.edge(nameOf(edge.from), nameOf(edge.to)).points;
       // An edge between neighbours has one point between its ends. Longer ones follow theirs around other nodes.
       const between = route.length > 3 ? route.slice(1, -1) : [];
@@ -92,7 +93,8 @@ function placeInDirection(
 
 /** Straightens a route. Its second and its last but one point are beside the first and the last node that it passes. */
 function bypass(points: readonly Point[], isAcross: boolean): readonly Point[] {
-  const [first, last] = [points[1], points.at(-2)];
+  const first = points[1];
+  const last = points.at(-2);
   if (first === undefined || last === undefined) return [];
   const reach = isAcross ? { x: NODE_WIDTH / 2, y: 0 } : { x: 0, y: 20 };
   return [
@@ -107,7 +109,8 @@ function curve(points: readonly Point[], isAcross: boolean): string {
   const segments = points.map(({ x, y }, i) => {
     const from = points[i - 1];
     if (from === undefined) return `M${x},${y}`;
-    const [midX, midY] = [(from.x + x) / 2, (from.y + y) / 2];
+    const midX = (from.x + x) / 2;
+    const midY = (from.y + y) / 2;
     return isAcross
       ? `C${midX},${from.y} ${midX},${y} ${x},${y}`
       : `C${from.x},${midY} ${x},${midY} ${x},${y}`;

@@ -141,10 +141,8 @@ function commandOf(question: Question): string {
   const { Subject, WhatIf, Stopped } = inputOf(question);
   const options = [...(Stopped ? ['--stopped'] : []), ...(WhatIf.length > 0 ? ['--what-if', ...WhatIf] : [])];
   // These two come from the address, and must not be read as options.
-  const [operands, named] = [
-    [question.who, Subject],
-    ['--profile', 'PROFILE', ...options],
-  ];
+  const operands = [question.who, Subject];
+  const named = ['--profile', 'PROFILE', ...options];
   const words = operands.some((word) => word.startsWith('-'))
     ? [...named, '--', ...operands]
     : [...operands, ...named];

@@ -13,7 +13,8 @@ interface KeyFieldProps {
   readonly defaultLabel: string;
 }
 
-const [DEFAULT, TYPED] = ['default', 'typed'];
+const DEFAULT = 'default';
+const TYPED = 'typed';
 
 /** Chooses the key that encrypts a bucket or a volume. */
 export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {

@@ -48,7 +48,9 @@ export async function signInByOidc(config: OidcConfig, RoleArn: string): Promise
 async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup: Window) {
   const provider = await fetchJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
   if (provider.issuer !== issuer) throw new Error(`The provider does not call itself ${issuer}.`);
-  const [state, nonce, code_verifier] = [randomText(), randomText(), randomText()];
+  const state = randomText();
+  const nonce = randomText();
+  const code_verifier = randomText();
   const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(code_verifier));
   const challenge = { code_challenge: base64url(new Uint8Array(digest)), code_challenge_method: 'S256' };
   const request = {

@@ -125,7 +125,9 @@ function OidcForm({ config }: { readonly config: OidcConfig }) {
 }
 
 function AccessKeyForm() {
-  const [id, secret, token] = [useField(), useField(), useField()];
+  const id = useField();
+  const secret = useField();
+  const token = useField();
   const submit = () =>
     signIn({ accessKeyId: id.value, secretAccessKey: secret.value, sessionToken: token.value });
   return (

@@ -41,7 +41,8 @@ export function yieldNow(): Promise<void> {
 }
 
 function waitIfDue(kind: 'work' | 'calls', limitMs: number): Promise<void> | undefined {
-  const [party, now] = [currentParty(), performance.now()];
+  const party = currentParty();
+  const now = performance.now();
   if (party !== recent.party && party !== SERVER) {
     if (recent.party !== SERVER) recent.changed = now;
     recent.party = party;

@@ -28,7 +28,8 @@ export function rootOf(hashes: Uint8Array): Buffer {
   if (hashes.length === 0) return EMPTY_ROOT;
   const level = Buffer.from(hashes);
   for (let end = level.length; end > HASH_SIZE; ) {
-    let [from, to] = [0, 0];
+    let from = 0;
+    let to = 0;
     for (; from + HASH_SIZE < end; from += 2 * HASH_SIZE, to += HASH_SIZE) {
       // This runs once for each entry. Loops beat native copies of this size, and a string beats a new Buffer.
       for (let i = 0; i < 2 * HASH_SIZE; i += 1) pair[1 + i] = level[from + i] ?? 0;
@@ -76,7 +77,8 @@ export function verifyInclusion(leaf: Buffer, index: number, tree: TreeHead, pro
 
 /** Throws TlogError unless the proof shows that `tree` begins with all leaves of `old`. */
 export function verifyConsistency(old: TreeHead, tree: TreeHead, proof: readonly Buffer[]): void {
-  let [before, after] = [old.root, old.root];
+  let before = old.root;
+  let after = old.root;
   for (const [[from, to], node] of pairUp(consistencyPath(old.size, tree.size), proof)) {
     if (to === old.size) [before, after] = [node, node];
     else if (from >= old.size) after = nodeHash(after, node);

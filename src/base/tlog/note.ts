@@ -25,7 +25,9 @@ export interface Note {
 
 export const NOTE_MAX = 64 * 1024;
 const SIGNATURES_MAX = 100;
-const [ID_SIZE, TIME_SIZE, SIGNATURE_SIZE] = [4, 8, 64];
+const ID_SIZE = 4;
+const TIME_SIZE = 8;
+const SIGNATURE_SIZE = 64;
 /** The specification allows more than printable ASCII, but names are printed in terminals. */
 const NAME = /^[!-*,-~]{1,255}$/;
 

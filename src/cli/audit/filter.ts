@@ -77,7 +77,8 @@ async function requireKnown(
   { account, key, event }: FilterOptions,
   keys: NamedKeys | undefined,
 ): Promise<void> {
-  const [accounts, events] = [new Set<string>(), new Set<string>()];
+  const accounts = new Set<string>();
+  const events = new Set<string>();
   let hasKey = false;
   for await (const entry of readJournal(data)) {
     const envelope = parseEnvelope(entry);

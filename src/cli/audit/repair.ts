@@ -99,7 +99,8 @@ async function findDamaged(folder: string, head: Head, files: readonly string[])
 /** The segment is replaced in one step, after its original has been kept in the folder `originals`. */
 async function repair(span: Span, head: Head, originals: string, options: Options) {
   const { data, from } = options;
-  const [folder, { first }] = [journalPath(data), span];
+  const folder = journalPath(data);
+  const { first } = span;
   const original = await readSegment(folder, first);
   const encode = createEncoder(head.name);
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };

@@ -117,7 +117,8 @@ function count(calls: EventCount, users: Map<string, User>): void {
     ErrorCode,
     Count,
   } = calls;
-  const [First, Last] = [new Date(calls.First).toISOString(), new Date(calls.Last).toISOString()];
+  const First = new Date(calls.First).toISOString();
+  const Last = new Date(calls.Last).toISOString();
   const caller = {
     Principal,
     ...(AccessKeyId !== undefined && { AccessKeyId }),

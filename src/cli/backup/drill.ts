@@ -33,7 +33,8 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
       '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
     )
     .action(async ({ scratch, json }) => {
-      const [line, stopping] = [progressLine(), new AbortController()];
+      const line = progressLine();
+      const stopping = new AbortController();
       for (const signal of ['SIGINT', 'SIGTERM'])
         process.once(signal, () =>
           stopping.abort(new Failure('The drill was stopped, and its copy removed.')),

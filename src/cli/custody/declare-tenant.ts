@@ -15,7 +15,8 @@ const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw
 
 /** Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure. */
 export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
-  const [Provider, Laws] = [String(provider ?? '').trim(), lawsIn(String(providerLaw ?? ''))];
+  const Provider = String(provider ?? '').trim();
+  const Laws = lawsIn(String(providerLaw ?? ''));
   if (Laws.length > 0 && ['', OWN_HARDWARE].includes(Provider))
     throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
   return Provider === '' ? undefined : { Provider, Laws };

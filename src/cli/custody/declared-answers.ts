@@ -62,7 +62,8 @@ export const lawsIn = (text: string | undefined): readonly Law[] => [
 
 function pairOf(text: string, form: string): readonly [string, string] {
   const at = text.lastIndexOf('=');
-  const [left, right] = [text.slice(0, Math.max(at, 0)).trim(), text.slice(at + 1).trim()];
+  const left = text.slice(0, Math.max(at, 0)).trim();
+  const right = text.slice(at + 1).trim();
   if (left === '' || right === '') throw usage(`${JSON.stringify(text)} is not of the form ${form}.`);
   return [left, right];
 }

@@ -102,7 +102,9 @@ function missingFacts(
     declared.flatMap(({ fact, about: { host = 'this', party = '' } }) =>
       fact === name && ['this', hostname()].includes(host) ? party : [],
     );
-  const [roots, providers, underLaw] = [parties('root'), parties('provider'), parties('law')];
+  const roots = parties('root');
+  const providers = parties('provider');
+  const underLaw = parties('law');
   const needLaw = [OPERATOR, ...providers.filter((party) => party !== 'root' && !roots.includes(party))];
   return [
     ...(roots.length === 0 ? ['who administers this machine'] : []),

@@ -83,7 +83,8 @@ const recoveryCopies: Check = ({ settings, file }) => {
     const renew = `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
     if (!existsSync(path)) return false;
     if (!existsSync(copy)) return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew);
-    const [present, copied] = [readFileSync(path), readFileSync(copy)];
+    const present = readFileSync(path);
+    const copied = readFileSync(copy);
     if (present.equals(copied)) return false;
     const places = (text: Buffer) => PLACES_OF_DATA.map((key) => parseDocument(String(text)).get(key)).join();
     const level = name === SETTINGS_COPY && places(present) === places(copied) ? note : problem;

@@ -52,7 +52,8 @@ export async function serveApplication(
       const returned = await (called.queue === 'none' ? run() : queues.run(run, queue));
       return encodeReply(called.id, called.returns, returned as readonly unknown[]);
     } catch (error) {
-      const [result, why] = [resultOf(error, called), messageOf(error)];
+      const result = resultOf(error, called);
+      const why = messageOf(error);
       if (why !== '') cluster.report(`${called.name} returned ${result}: ${why}`);
       return encodeFailure(result);
     }

@@ -68,7 +68,8 @@ export class Login {
   async check(request: RequestOf<'checkOperation'>): Promise<number> {
     if (request.function !== CKA.SIGN) return (await this.call('checkOperation', request)).size;
     const { type, hash, mgf, saltLength } = request.mechanism;
-    const [of, now] = [[request.handle, type, hash, mgf, saltLength].join(), performance.now()];
+    const of = [request.handle, type, hash, mgf, saltLength].join();
+    const now = performance.now();
     if (this.#lastCheck?.of === of && now < this.#lastCheck.until) return this.#lastCheck.size;
     const { size } = await this.call('checkOperation', request);
     this.#lastCheck = { of, size, until: now + CHECK_MS };

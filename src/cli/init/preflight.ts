@@ -41,7 +41,8 @@ export function requireSameAnswers({ layout, settings, rules }: Plan): void {
     ...all,
     facts: new Set(all.facts.map(({ fact, about }) => [fact, about])),
   });
-  const [before, now] = [undated(writtenSettings(layout)), undated(settings)];
+  const before = undated(writtenSettings(layout));
+  const now = undated(settings);
   const changed = settingRows.flatMap(({ name, key }) =>
     isDeepStrictEqual(before[name], now[name]) ? [] : key,
   );
@@ -125,7 +126,8 @@ const NO_USER = { uid: 65_534, gid: 65_534 };
 /** Throws Failure unless the service could use its program, port, files and folders. */
 export function checkSite(site: Site): void {
   const { layout, settings } = site;
-  const [folders, files] = [writtenFolders(settings), namedFiles(settings)];
+  const folders = writtenFolders(settings);
+  const files = namedFiles(settings);
   for (const folder of [layout.folder, ...folders]) requireWritable(folder);
   for (const file of files) accessSync(file, constants.R_OK);
   const { port } = settings.listen;

@@ -33,7 +33,8 @@ const refusal = (text: string): Failure => new Failure(`${text} Nothing was chan
 
 /** Rejects with Failure unless the recovery folder, the flags and this machine allow a restore. */
 export async function planRestore(path: string, { folder, ...given }: Answers): Promise<RestorePlan> {
-  const [layout, recovery] = [layoutFor(folder), resolve(path)];
+  const layout = layoutFor(folder);
+  const recovery = resolve(path);
   const other = Object.keys(given).find((key) => passedSettings.every((row) => row.key !== key));
   if (other !== undefined) throw refusal(`--restore takes only settings, and --${other} is not one.`);
   // Settings that this machine still has are at least as new as their copy.

@@ -206,7 +206,9 @@ async function saveCredentials({
   recovery,
   url,
 }: Plan): Promise<void> {
-  const [from, to, ca] = [join(data, 'credentials'), join(recovery, 'credentials'), join(recovery, 'ca.pem')];
+  const from = join(data, 'credentials');
+  const to = join(recovery, 'credentials');
+  const ca = join(recovery, 'ca.pem');
   if (existsSync(to) && !existsSync(from)) return;
   if (tls === 'auto') await ensureFile(ca, await readServiceFile(authorityPath(data)), PRIVATE);
   const key = store === null ? await readServiceFile(from) : await createNodesKey(data);

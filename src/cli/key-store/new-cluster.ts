@@ -138,7 +138,8 @@ async function createProfile(
   const { hsmsOn: host, secrets = defaultSecretsFolder() } = options;
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
   const secret = (file: string): string => resolve(secrets, clusterId, file);
-  const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
+  const passwordFile = secret('admin-password.txt');
+  const unlockCodeFile = secret('unlock-code.txt');
   // Only an interrupted run leaves a password and an anchor without a profile.
   if (existsSync(unlockCodeFile) || (existsSync(passwordFile) && !existsSync(anchorPath(clusterId))))
     throw new Failure(`${secret('')} has secrets, so ${clusterId} is not a new cluster.`);
@@ -233,7 +234,8 @@ async function addSecondHsm(setup: Setup): Promise<void> {
   const joining = hasTwoHsms(cluster) ? undefined : cluster.Hsms?.find(isJoining);
   if (joining === undefined) return;
   const { host = options.hsmsOn, hsms } = await requireProfile(clusterId);
-  const [hsmId, address] = [joining.HsmId, trustedAddress(joining, host)];
+  const hsmId = joining.HsmId;
+  const address = trustedAddress(joining, host);
   showStep(`Approving ${hsmId} at ${addressText(address)}`);
   const identity = await joiningIdentity({ address }, hsmId);
   await updateClusterProfile(clusterId, { hsms: [...new Set([...hsms, addressText(address)])] });

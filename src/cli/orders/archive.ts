@@ -78,7 +78,8 @@ async function saveArchive(data: string, id: string, path: string): Promise<void
 /** Yields the archive once it is complete. Throws at its end if it differs from the one that was produced. */
 export async function* readArchive(data: string, OrderId: string): AsyncGenerator<Buffer> {
   const { Sha256 } = await waitForArchive(data, OrderId);
-  const [hash, line] = [createHash('sha256'), progressLine()];
+  const hash = createHash('sha256');
+  const line = progressLine();
   for (let Offset = 0; ; ) {
     const { Bytes } = await callOperator(data, 'ReadOrderArchive', { OrderId, Offset });
     if (Bytes === '') break;

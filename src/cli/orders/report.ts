@@ -63,7 +63,11 @@ function countOrders(orders: readonly OrderDescription[]): Record<Figure, number
   const delayed = orders.filter(({ NoticeDate, Actions }) => NoticeDate && Actions.length > 0);
   const counts = {
     Received: orders.length,
-    ...{ Pending: 0, Rejected: 0, Full: 0, Partial: 0, NoContent: 0 },
+    Pending: 0,
+    Rejected: 0,
+    Full: 0,
+    Partial: 0,
+    NoContent: 0,
     Accounts: new Set(orders.map(({ AccountId }) => AccountId)).size,
     Items: orders.reduce((sum, { Archive }) => sum + (Archive?.Content ?? 0), 0),
     Delayed: delayed.length,

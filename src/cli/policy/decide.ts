@@ -53,7 +53,8 @@ async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
 
 /** Decides every document, also after one that is malformed, and fails at the end. */
 async function decideAll(sources: readonly Source[], out: { write(text: string): unknown }): Promise<void> {
-  let [malformed, unexpected] = [0, 0];
+  let malformed = 0;
+  let unexpected = 0;
   for (const source of sources) {
     let number = 0;
     for await (const line of linesOf(source)) {

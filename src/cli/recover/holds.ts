@@ -123,10 +123,15 @@ async function restoreBeside(
   const folder = recoveringPath(data);
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
-  const [line, restored] = [progressLine(), join(folder, 'restored')];
+  const line = progressLine();
+  const restored = join(folder, 'restored');
   try {
     const { pendingRestore, losses } = await restoreBackup({
-      ...{ backup, repository, tables, data: restored, isRecovery: true },
+      backup,
+      repository,
+      tables,
+      data: restored,
+      isRecovery: true,
       keepsBucketOf: hasBucket ? data : undefined,
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }).finally(() => line.end());

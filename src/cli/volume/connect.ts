@@ -98,7 +98,8 @@ function describe(id: string, path: string, { json }: Options, background?: { re
 }
 
 function instructions(id: string, uri: string, log: string | undefined): string {
-  const [quoted, file] = [quoteForShell(uri), `${id}/disk`];
+  const quoted = quoteForShell(uri);
+  const file = `${id}/disk`;
   return `${id} is served at ${uri}
 ${log ? `This ends when the volume is detached. Messages go to ${log}` : 'Keep this command running while you use the volume.'}
 

@@ -2,7 +2,9 @@
 import { type CallName, callRow } from './collect/calls.ts';
 import { type AwsRequest, Recording } from './collect/recording.ts';
 
-const [ACCOUNT, PARTNER, REGION] = ['111122223333', '444455556666', 'eu-central-1'];
+const ACCOUNT = '111122223333';
+const PARTNER = '444455556666';
+const REGION = 'eu-central-1';
 const CLUSTER = 'cluster-demo2example';
 const ROLE = `arn:aws:sts::${ACCOUNT}:assumed-role/platform/demo`;
 

@@ -15,7 +15,8 @@ const FORMAT = 1;
 
 /** Returns the 33-byte MAC. It covers table, id and version, so content cannot be moved to another row. */
 export function rowMac(rowKey: KeyObject, row: RowFacts): Buffer {
-  const [table, id] = [Buffer.from(row.table), Buffer.from(row.id)];
+  const table = Buffer.from(row.table);
+  const id = Buffer.from(row.id);
   const head = Buffer.allocUnsafe(1 + 4 + table.length + 4 + id.length + 8 + 4);
   head[0] = FORMAT;
   let at = head.writeUInt32BE(table.length, 1);

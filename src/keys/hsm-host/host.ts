@@ -223,7 +223,8 @@ export class Host {
       connectBroker: (current) => this.#connectBroker(current),
       changed: (changed) => this.#changed(changed),
       peerLost: (hsmId, otherId) => {
-        const [one, other] = [this.#hsms.get(hsmId), this.#hsms.get(otherId)];
+        const one = this.#hsms.get(hsmId);
+        const other = this.#hsms.get(otherId);
         if (one !== undefined && other !== undefined) this.#peers.reconnect(one, other);
       },
     });

@@ -125,7 +125,8 @@ export function initialize(
   const { ids, vault } = hsm.parts;
   checkClusterCertificate(hsm.cluster.key, certificate, trustAnchor);
   hsm.audit.write('INITIALIZE');
-  const [before, { key, certificate: none }] = [hsm.cluster, hsm.identity];
+  const before = hsm.cluster;
+  const { key, certificate: none } = hsm.identity;
   const cluster = { ...before, csr: '', certificate, trustAnchor };
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('identity', 'identity', identityFor(ids, cluster, key));

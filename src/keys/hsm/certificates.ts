@@ -140,14 +140,16 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
 export function checkRenewal(first: string, given: Certification): Certification {
   const refuse = (message: string): HsmError => new HsmError('refused', message);
   try {
-    const [cluster, anchor] = [parseCertificate(given.certificate), parseCertificate(given.trustAnchor)];
+    const cluster = parseCertificate(given.certificate);
+    const anchor = parseCertificate(given.trustAnchor);
     const { publicKey, subject } = parseCertificate(first);
     if (!cluster.publicKey.equals(publicKey) || cluster.subject !== subject)
       throw refuse("the certificate does not have the key and the subject of the cluster's certificate");
     requireAnchor(cluster, anchor);
     requireUsableInTls(first, cluster);
     if (!isValidChain([], cluster, anchor, Date.now())) throw refuse(NOT_VALID_NOW);
-    const [certificate, trustAnchor] = [cluster.toString(), anchor.toString()];
+    const certificate = cluster.toString();
+    const trustAnchor = anchor.toString();
     if (Math.max(certificate.length, trustAnchor.length) > MAX_PEM_LENGTH)
       throw refuse(`a certificate has more than ${MAX_PEM_LENGTH} characters`);
     return { certificate, trustAnchor };

@@ -39,7 +39,8 @@ export class TokenSession {
   /** Finds the AES key with this label. Throws `key` if there are several, or if the key was ever extractable. */
   findKey(label: string): KeyHandle | undefined {
     const { C_FindObjectsInit, C_FindObjects, C_FindObjectsFinal } = this.#module;
-    const [found, count] = [words(0, 0), words(0)];
+    const found = words(0, 0);
+    const count = words(0);
     C_FindObjectsInit(this.#session, ...template({ ...aesKey, LABEL: Buffer.from(label) }));
     C_FindObjects(this.#session, found, 2n, count);
     C_FindObjectsFinal(this.#session);
@@ -160,7 +161,9 @@ export class TokenSession {
   }
 
   #staysInside(key: KeyHandle): boolean {
-    const [sensitive, extractable, never] = [Buffer.alloc(1), Buffer.alloc(1, 1), Buffer.alloc(1)];
+    const sensitive = Buffer.alloc(1);
+    const extractable = Buffer.alloc(1, 1);
+    const never = Buffer.alloc(1);
     const wanted = { SENSITIVE: sensitive, EXTRACTABLE: extractable, NEVER_EXTRACTABLE: never };
     this.#module.C_GetAttributeValue(this.#session, key, ...template(wanted));
     return sensitive[0] !== 0 && extractable[0] === 0 && never[0] !== 0;
@@ -183,7 +186,8 @@ function template(attributes: Attributes): readonly [Buffer, bigint] {
 
 /** Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, and buffers of `size` bytes. */
 function gcmMemory(iv: Buffer, size: number) {
-  const [associated, out] = [Buffer.alloc(size), Buffer.alloc(size)];
+  const associated = Buffer.alloc(size);
+  const out = Buffer.alloc(size);
   const parameters = words(iv, iv.length, 8 * iv.length, associated, 0, 8 * GCM_TAG_SIZE);
   const mechanism = words(CKM.AES_GCM, parameters, parameters.length);
   return { mechanism, parameters, associated, out, outSize: words(0) };

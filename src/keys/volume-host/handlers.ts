@@ -108,11 +108,13 @@ async function listChanges(
   { from, limit }: VolumeRequest<'listChanges'>,
 ): Promise<VolumeReply<'listChanges'>> {
   if (first.pool.id !== second.pool.id) throw new VolumeError('refused', 'the images are not related');
-  const [ofFirst, ofSecond] = [first.map.entries(from), second.map.entries(from)];
+  const ofFirst = first.map.entries(from);
+  const ofSecond = second.map.entries(from);
   const blocks = [];
   for (let [a, b] = [ofFirst.next().value, ofSecond.next().value]; a ?? b; await yieldIfDue()) {
     const index = Math.min(a?.index ?? Infinity, b?.index ?? Infinity);
-    const [inFirst, inSecond] = [a?.index === index, b?.index === index];
+    const inFirst = a?.index === index;
+    const inSecond = b?.index === index;
     if (inFirst !== inSecond || a?.version !== b?.version) {
       if (blocks.length === pageSize(limit)) return { blocks, next: index };
       blocks.push({ index, inFirst, inSecond });
@@ -136,10 +138,8 @@ function writeBlock(image: Image, index: number, data: Uint8Array, cipher: Secto
 }
 
 async function copyBlocks(source: Image, target: Image, request: VolumeRequest<'copyBlocks'>) {
-  const [decrypting, encrypting] = [
-    cipherOf(source.header, request.sourceKey),
-    cipherOf(target.header, request.targetKey),
-  ];
+  const decrypting = cipherOf(source.header, request.sourceKey);
+  const encrypting = cipherOf(target.header, request.targetKey);
   if (!source.header.frozen) throw new VolumeError('state', 'the source of a copy must be frozen');
   if (source.header.encrypted && !target.header.encrypted)
     throw new VolumeError('refused', 'a copy of an encrypted image must be encrypted');

@@ -55,7 +55,8 @@ async function importSegments(parts: JournalConversion): Promise<void> {
   const { folder, log, isRestored, openTree } = parts;
   const headers = await readHeaders(folder);
   if (headers[0] === undefined) return;
-  const [{ node: name, first }, segments] = [headers[0], headers.map((header) => header.first)];
+  const { node: name, first } = headers[0];
+  const segments = headers.map((header) => header.first);
   if (isRestored) await checkChain(folder, openTree, log);
   const leaves = isRestored ? undefined : await openTree();
   async function* entries(): AsyncGenerator<JournalEntry> {

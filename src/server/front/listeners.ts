@@ -180,7 +180,8 @@ const signaturePolicies = ({ host }: ServingFront) =>
   );
 
 function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
-  const [parts, policies] = [verifierParts(front), signaturePolicies(front)];
+  const parts = verifierParts(front);
+  const policies = signaturePolicies(front);
   const { dev, s3Domain: domain } = front.settings;
   return dev
     ? new DevAuthenticator({ ...parts, ensureAccount, domain }, policies)

@@ -21,7 +21,12 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
   const cloudHsm = await host.use(cloudHsmService);
   const { keyStores } = await host.use(kmsService);
   const parts: OperatorParts = {
-    ...{ rows, engine, clock, server, jobs, tree },
+    rows,
+    engine,
+    clock,
+    server,
+    jobs,
+    tree,
     store: front.store,
     ledger: front.ledger,
     tables: front.tables,

@@ -15,7 +15,8 @@ export async function startXksListener(
 ): Promise<HttpListener | undefined> {
   const { xksListen: address, xksUrl, xksClientName: name } = settings;
   if (address === null) return undefined;
-  const [tls, ca] = [trust.xks ?? trust.api, trust.xksClientCa];
+  const tls = trust.xks ?? trust.api;
+  const ca = trust.xksClientCa;
   const listener = new HttpListener({
     pipeline,
     log,

@@ -33,7 +33,9 @@ export class ArchiveWriter {
 
   /** Adds the item's content. If `chunks` throws ItemWithheld, it adds and returns the statement. */
   async add(item: ListedItem, chunks: AsyncIterable<Uint8Array>): Promise<Withholding | undefined> {
-    const [number, name, { version }] = [++this.#number, itemName(item), item];
+    const number = ++this.#number;
+    const name = itemName(item);
+    const { version } = item;
     const { content, statement } = await this.#addContent(contentPath(number, name), item, chunks);
     if (content) this.tally.content += 1;
     if (statement) {

@@ -59,7 +59,8 @@ export class SharedSettings {
 
   /** Returns the names of the settings that this node was given otherwise, or that need its restart. */
   differing(): readonly string[] {
-    const [own, all] = [this.#own(), this.#stored?.value ?? {}];
+    const own = this.#own();
+    const all = this.#stored?.value ?? {};
     const differs = (values: JsonObject, key: string) =>
       key in all && !isDeepStrictEqual(values[key], all[key]);
     return shared

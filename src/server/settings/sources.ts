@@ -110,7 +110,8 @@ export function givenOutside(
   setting: SettingRow,
   { flags, env, cwd }: SettingSources,
 ): readonly SettingInput[] {
-  const [flag, variable] = [flags[setting.name], env[setting.env]];
+  const flag = flags[setting.name];
+  const variable = env[setting.env];
   return [
     ...(flag === undefined ? [] : [settingInput(flag, `--${setting.key}`, cwd)]),
     ...(variable === undefined ? [] : [settingInput(variable, setting.env, cwd)]),

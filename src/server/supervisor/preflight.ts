@@ -135,7 +135,9 @@ const RESTORE =
  * them in that order, so a later one proves that the earlier ones existed.
  */
 export function requireWholeFolder(data: string): void {
-  const [store, journal, node] = [storePath(data), journalPath(data), nodePath(data)];
+  const store = storePath(data);
+  const journal = journalPath(data);
+  const node = nodePath(data);
   const hasJournal = holdsEvents(journal);
   if (!existsSync(store) && (existsSync(node) || hasJournal)) throw missing(store, `Put it back, ${RESTORE}`);
   if (!existsSync(node) && hasJournal)

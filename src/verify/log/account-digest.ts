@@ -40,7 +40,8 @@ type WithEnvelope = Pick<EntryBytes, 'envelope'>;
 export const isDigest = (entry: WithEnvelope): boolean =>
   isOwnEvent(entry) && envelopeIncludes(entry, `"name":"${ACCOUNT_DIGEST}"`);
 
-const [FAILED, SHARED] = [Buffer.from('"errorCode":'), Buffer.from('"shared":')];
+const FAILED = Buffer.from('"errorCode":');
+const SHARED = Buffer.from('"shared":');
 
 /**
  * Whether digests cover an entry, whose envelope the account may then read: docs/internals/decisions/tenant-proofs.md. Digests are

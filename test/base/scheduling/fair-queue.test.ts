@@ -6,7 +6,8 @@ import { MemoryShares } from '../../../src/base/scheduling/memory-shares.ts';
 test('parties take turns regardless of their queue lengths', async () => {
   const queue = new FairQueue(2);
   const order: string[] = [];
-  let [running, most] = [0, 0];
+  let running = 0;
+  let most = 0;
   const work = (party: string) =>
     queue.run(party, async () => {
       order.push(party);

@@ -6,7 +6,8 @@ const ignore = (): void => undefined;
 
 test('each reply settles its own call, once', async () => {
   const calls = new PendingCalls<string>();
-  const [first, second] = [calls.start(ignore), calls.start(ignore)];
+  const first = calls.start(ignore);
+  const second = calls.start(ignore);
   calls.take(2)?.resolve('second');
   calls.take(1)?.reject(new Error('first'));
   assert.equal(calls.take(2), undefined);
@@ -33,7 +34,8 @@ test('ids fit into 32 bits, and are never 0', () => {
 
 test('calls can be rejected by their details, or all at once', async () => {
   const calls = new PendingCalls<string, { readonly due: number }>();
-  const [early, late] = [calls.start(ignore, { due: 1 }), calls.start(ignore, { due: 2 })];
+  const early = calls.start(ignore, { due: 1 });
+  const late = calls.start(ignore, { due: 2 });
   calls.rejectAll(
     () => new Error('overdue'),
     ({ due }) => due < 2,

@@ -14,7 +14,8 @@ after(() => hsms.remove());
 const first = await hsms.active();
 const { cluster } = bridgeTo(hsms);
 
-const [SECRET, IV] = [randomBytes(32), randomBytes(16)];
+const SECRET = randomBytes(32);
+const IV = randomBytes(16);
 const AES = { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES, VALUE: SECRET, ENCRYPT: true, DECRYPT: true };
 const P256 = Buffer.from('06082a8648ce3d030107', 'hex');
 
@@ -57,7 +58,9 @@ test('each application has its own login, and only crypto users log in', async (
 
 test('closing a session deletes its session objects and no stored one', async () => {
   await using app = new TestApplication(cluster);
-  const [kept, closed, readOnly] = [await app.login(), await app.open(), await app.open(0)];
+  const kept = await app.login();
+  const closed = await app.open();
+  const readOnly = await app.open(0);
   const LABEL = 'closing';
   const stored = await app.handle('C_CreateObject', closed, template({ ...AES, LABEL, TOKEN: true }));
   await app.handle('C_CopyObject', closed, stored, template({}));
@@ -142,7 +145,8 @@ test('a long message is hashed by the bridge and signed as its digest', async ()
   const session = await app.login();
   const templates = [template({ EC_PARAMS: P256, VERIFY: true }), template({ SIGN: true })];
   const pair = await app.call('C_GenerateKeyPair', session, mechanism(CKM.EC_KEY_PAIR_GEN), ...templates);
-  const [publicKey, privateKey] = [pair.raw(8), pair.raw(8)];
+  const publicKey = pair.raw(8);
+  const privateKey = pair.raw(8);
   const message = randomBytes(2_000_000);
   await app.call('C_SignInit', session, mechanism(CKM.ECDSA_SHA256), privateKey);
   for (const part of [message.subarray(0, 9), message.subarray(9, -9), message.subarray(-9)])

@@ -136,7 +136,8 @@ test('calls of 4 MiB succeed, and one that is too large fails alone and is logge
   const session = await app.login();
   const aes = template({ VALUE_LEN: 32, ENCRYPT: true });
   const key = await app.handle('C_GenerateKey', session, mechanism(CKM.AES_KEY_GEN), aes);
-  const [large, tooLarge] = [input(Buffer.alloc(4 * 1024 * 1024)), input(Buffer.alloc(MAX_REQUEST))];
+  const large = input(Buffer.alloc(4 * 1024 * 1024));
+  const tooLarge = input(Buffer.alloc(MAX_REQUEST));
   for (const [data, expected] of [
     [tooLarge, 'CKR_DATA_LEN_RANGE'],
     [large, 'CKR_OK'],

@@ -8,7 +8,8 @@ import { loadModule, wordAt, words } from '../../../src/keys/pkcs11/module.ts';
 
 const [path = '', pin = '', ...sizes] = process.argv.slice(2);
 const module = loadModule(path);
-const [opened, key] = [words(0), words(0)];
+const opened = words(0);
+const key = words(0);
 module.C_OpenSession(0n, BigInt(CKF.SERIAL_SESSION), null, null, opened);
 const session = wordAt(opened);
 module.C_Login(session, BigInt(CKU_USER), Buffer.from(pin), BigInt(pin.length));

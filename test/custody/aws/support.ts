@@ -13,7 +13,9 @@ import {
 } from '../../../src/custody/aws/judge/report.ts';
 import { outsidersText } from '../../../src/custody/aws/render/words.ts';
 
-export const [OWN, OTHER, REGION] = ['111122223333', '444455556666', 'eu-central-1'];
+export const OWN = '111122223333';
+export const OTHER = '444455556666';
+export const REGION = 'eu-central-1';
 export const keyArn = (id: string): string => `arn:aws:kms:${REGION}:${OWN}:key/${id}`;
 
 export type Answers = {

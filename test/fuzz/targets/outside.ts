@@ -17,7 +17,8 @@ import { clientError, errorNamed, ofBytes, ofText, type Targets } from '../targe
 
 const NOW = 1_800_000_000;
 const clock = { now: () => NOW * 1000 };
-const [account, region] = ['111122223333', 'us-east-1' as Region];
+const account = '111122223333';
+const region = 'us-east-1' as Region;
 
 const ISSUER = 'https://issuer.example';
 /** The key is fixed, so that a finding can be repeated. */

@@ -54,11 +54,9 @@ import {
   type Targets,
 } from '../target.ts';
 
-const [frameError, hsmError, tlogError] = [
-  errorNamed('FrameError'),
-  errorNamed('HsmError'),
-  errorNamed('TlogError'),
-];
+const frameError = errorNamed('FrameError');
+const hsmError = errorNamed('HsmError');
+const tlogError = errorNamed('TlogError');
 const isFailure = (error: unknown): boolean => error instanceof Failure;
 const hsm = readVectors<{
   receipt: { anchor: string; receipt: string };

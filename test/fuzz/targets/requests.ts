@@ -33,11 +33,14 @@ const members = {
 const shape = structure({ ...members, L: { type: 'long' }, Map: { type: 'map', key: S, value: S } });
 const input = { S: 'text', I: 1, L: 2, F: true, List: [{ S: 'a' }], Map: { a: 'b' } };
 const decodeJson = compileDecoder(shape);
-const [decodeQuery, decodeEc2] = [compileForm(structure(members)), compileForm(structure(members), 'ec2')];
+const decodeQuery = compileForm(structure(members));
+const decodeEc2 = compileForm(structure(members), 'ec2');
 const findClient = clientOf(addressMatcher(['10.0.0.0/8']));
 
 const FORM = 'S=a%20b&B=AAAA&I=1&F=true&T=2026-01-15T12:00:00Z';
-const [ALGORITHM, DATE, SIGNATURE] = ['AWS4-HMAC-SHA256', '20260115T120000Z', 'a'.repeat(64)];
+const ALGORITHM = 'AWS4-HMAC-SHA256';
+const DATE = '20260115T120000Z';
+const SIGNATURE = 'a'.repeat(64);
 const CREDENTIAL = 'AKIAIOSFODNN7EXAMPLE/20260115/us-east-1/s3/aws4_request';
 const { token } = readVectors<{ token: string }>('session-token');
 

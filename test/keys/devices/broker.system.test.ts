@@ -24,7 +24,8 @@ after(() => {
 test('each connection needs the PIN, a refused one is not tried again, and the broker ends with the last', async () => {
   const connect = async () =>
     new HsmLink(await broker.connect(spy.entry), toBroker, { pauseWhenBlocked: false });
-  const [right, wrong] = [await connect(), await connect()];
+  const right = await connect();
+  const wrong = await connect();
   await right.call('login', { pin: token.pin, isEntered: true });
   await right.call('generateKey', { label: 'key' });
   const request = { label: 'key', plaintext: Buffer.from('text'), aad: Buffer.from('aad') };

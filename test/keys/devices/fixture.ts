@@ -20,7 +20,8 @@ export const foreignEntry = ({ settings }: TestToken) => ({
 
 /** Puts OpenSC's logging module in front of a token, to count the PINs that it refuses. */
 export function spyOn(token: TestToken) {
-  const [entry, log] = [entryOf(token), `${token.pinFile}.spy`];
+  const entry = entryOf(token);
+  const log = `${token.pinFile}.spy`;
   const environment = { ...entry.environment, PKCS11SPY: entry.module, PKCS11SPY_OUTPUT: log };
   return {
     entry: { ...entry, module: findModule('pkcs11-spy.so'), environment },

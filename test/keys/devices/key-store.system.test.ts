@@ -19,7 +19,8 @@ import { entryOf, foreignEntry, keysIn, shellIn, spyOn } from './fixture.ts';
 await requirePrograms('python-clients', 'bash', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
-const [soft, nss] = [createToken('softhsm'), createToken('nss')];
+const soft = createToken('softhsm');
+const nss = createToken('nss');
 const spy = spyOn(soft);
 const devices = JSON.stringify({ safe: spy.entry, nss: entryOf(nss), foreign: foreignEntry(nss) });
 const files = {
@@ -119,7 +120,8 @@ test('only brokers have loaded a module, one for each cluster', () => {
 
 test('concurrent calls of every kind get their own results, and a wrong context does not decrypt', async () => {
   const calls = Array.from({ length: 40 }, async (_, index) => {
-    const [one, other] = [{ n: `a${index}` }, { n: `b${index}` }];
+    const one = { n: `a${index}` };
+    const other = { n: `b${index}` };
     const KeyId = index % 2 === 0 ? 'alias/payroll' : 'alias/payroll2';
     const made = await api.call(kms, 'GenerateDataKey', {
       KeyId,

@@ -132,7 +132,8 @@ test('a session ends with its socket pair and reports its last counters; dry run
   await connect('slow');
   await connect('fast');
   await load();
-  const [a, b] = [await createKey(client), await createKey(client)];
+  const a = await createKey(client);
+  const b = await createKey(client);
   const encrypt = (key: typeof a) => client.call('encrypt', { ...key, plaintext: Buffer.of(1), context });
   const { ciphertext } = await encrypt(a);
   const session = client.sessionOf('encrypt');
@@ -263,7 +264,8 @@ test('generating an RSA key gets more time, and KMS reports a timeout as a 503',
       const error = toServiceError(thrown, kmsService.errors);
       failed.push(`${keySpec} ${statusOf(error)} ${error.code}`);
     });
-  const [rsa, symmetric] = [create('RSA_4096'), create('SYMMETRIC_DEFAULT')];
+  const rsa = create('RSA_4096');
+  const symmetric = create('SYMMETRIC_DEFAULT');
   now = 39_000;
   await symmetric;
   assert.deepEqual(failed, ['SYMMETRIC_DEFAULT 503 DependencyTimeoutException']);

@@ -31,10 +31,8 @@ async function lanes(): Promise<{
 
 test('encrypt, decrypt, re-encrypt and data keys round-trip, and uses are counted', async () => {
   const { fast, create } = await lanes();
-  const [a, b] = [
-    await create(),
-    await create({ ...keyBinding, keyId: '00000000-12ab-34cd-56ef-1234567890ab' }),
-  ];
+  const a = await create();
+  const b = await create({ ...keyBinding, keyId: '00000000-12ab-34cd-56ef-1234567890ab' });
   const own = new Session();
   const plaintext = Buffer.from('a secret');
   const encrypted = await fast.encrypt({ ...a, plaintext, context }, own);
@@ -75,7 +73,8 @@ test('two sessions have separate counters', async () => {
   const { fast, create } = await lanes();
   const key = await create();
   const request = { ...key, plaintext: Buffer.of(1), context };
-  const [one, two] = [new Session(), new Session()];
+  const one = new Session();
+  const two = new Session();
   assert.notEqual(one.id, two.id);
   for (const expected of [1, 2, 3]) assert.equal((await fast.encrypt(request, one)).counter, expected);
   assert.equal((await fast.encrypt(request, two)).counter, 1);

@@ -122,14 +122,16 @@ test('RSAES-OAEP decrypts only valid ciphertexts, and always fails with the same
 test("ECDH derives the shared secret, and refuses points that are not on the key's curve", async () => {
   for (const group of of('ecdh_')) {
     const size = group.curve.slice(4, 7);
-    const [crv, name] = [`P-${size}`, size === '256' ? 'prime256v1' : group.curve];
+    const crv = `P-${size}`;
+    const name = size === '256' ? 'prime256v1' : group.curve;
     for (const each of group.tests) {
       const ecdh = createECDH(name);
       const length = Math.ceil(Number(size) / 8);
       const d = Buffer.concat([Buffer.alloc(length), bytes(each, 'private')]).subarray(-length);
       ecdh.setPrivateKey(d);
       const point = ecdh.getPublicKey();
-      const [x, y] = [point.subarray(1, 1 + length), point.subarray(1 + length)];
+      const x = point.subarray(1, 1 + length);
+      const y = point.subarray(1 + length);
       const text = (value: Buffer) => value.toString('base64url');
       const jwk = { kty: 'EC', crv, x: text(x), y: text(y), d: text(d) };
       const key = createPrivateKey({ key: jwk, format: 'jwk' });

@@ -156,7 +156,8 @@ test('a token that ends within its header is refused like any other', () => {
 });
 
 test('a token is decrypted only at its first use', () => {
-  const [opened, token] = [new OpenedTokens(), make(keyBinding)];
+  const opened = new OpenedTokens();
+  const token = make(keyBinding);
   const open = () => opened.open(state, token, encodeBinding(keyBinding));
   assert.equal(open(), open());
 });

@@ -28,8 +28,10 @@ import {
 import type { BackupTimer } from '../../../src/server/services/cloudhsm/timers.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 
-const [ACCOUNT, OTHER] = ['111111111111', '222222222222'];
-const [ONE, TWO] = ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];
+const ACCOUNT = '111111111111';
+const OTHER = '222222222222';
+const ONE = 'hsm-aaaaaaaaaaa';
+const TWO = 'hsm-bbbbbbbbbbb';
 const backupId = 'backup-aaaaaaaaaaa';
 
 /** Starts a host that has the file of a backup. */
@@ -92,8 +94,10 @@ test('a host refuses every change from a node that has not claimed it', async (t
 
 test('a leader that was frozen after it confirmed its term destroys nothing', async (t) => {
   const host = startHost(t);
-  const [former, next] = [await host.connect(), await host.connect()];
-  const [frozen, thawed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const former = await host.connect();
+  const next = await host.connect();
+  const frozen = Promise.withResolvers<void>();
+  const thawed = Promise.withResolvers<void>();
   const term = termOf(() => {
     frozen.resolve();
     return thawed.promise;
@@ -108,7 +112,8 @@ test('a leader that was frozen after it confirmed its term destroys nothing', as
 
 test('a former leader that claims the host again changes nothing, and the leader gets it back', async (t) => {
   const host = startHost(t);
-  const [former, next] = [await host.connect(), await host.connect()];
+  const former = await host.connect();
+  const next = await host.connect();
   const current = termOf();
   await next.claim(current);
   const ended = termOf(() => Promise.reject(new Error('the term has ended')));
@@ -120,7 +125,8 @@ test('a former leader that claims the host again changes nothing, and the leader
 });
 
 test('the file of a deleted backup is erased when its host is back, and stays recorded until then', async (t) => {
-  const [near, far] = [startHost(t, 'near'), startHost(t, 'far')];
+  const near = startHost(t, 'near');
+  const far = startHost(t, 'far');
   const place = { account: ACCOUNT, region: 'us-east-1' };
   const value = {
     ...place,
@@ -179,7 +185,8 @@ test('a new HSM goes to the host of its zone, and never leaves the hosts reserve
 });
 
 test('a host that states the id of another gets none of its HSMs', async (t) => {
-  const [honest, hostile] = [await startHost(t).connect(), await startHost(t).connect({ account: OTHER })];
+  const honest = await startHost(t).connect();
+  const hostile = await startHost(t).connect({ account: OTHER });
   const hosts = new HsmHosts([hostile, honest]);
   assert.equal(hosts.find({ account: ACCOUNT, machine: 'm' }), honest);
   assert.equal(hosts.find({ account: OTHER, machine: 'm' }), undefined);

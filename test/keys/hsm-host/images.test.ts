@@ -156,7 +156,8 @@ test('a repository that lacks the image of a lost machine, or has an earlier one
   const folder = await temporaryFolder();
   t.after(() => folder.remove());
   const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
-  const [file, clock] = [join(folder.path, cluster.id), { now: () => 10 }];
+  const file = join(folder.path, cluster.id);
+  const clock = { now: () => 10 };
   const { image, bytes } = vectors.spare;
   const stored = { ...image, copy: 'earlier' } as StoredImage;
   await new SpareImages(folder.path, clock).update(cluster.id, stored, async () => Buffer.from(bytes));

@@ -22,7 +22,8 @@ const owner = serverIdentity('owner');
 
 async function startHost(t: TestContext) {
   const folder = await temporaryFolder(t);
-  const [keyFile, file] = [join(folder, 'key'), join(folder, 'last-commit')];
+  const keyFile = join(folder, 'key');
+  const file = join(folder, 'last-commit');
   await Promise.all([createPresharedKey(keyFile), writeFile(file, 'known\n')]);
   const psk = await readPresharedKey(keyFile);
   const lastCommit = new LastCommit(file);

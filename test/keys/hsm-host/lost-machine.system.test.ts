@@ -29,7 +29,8 @@ import { startServer } from '../../support/server.ts';
 await requirePrograms('bash');
 const folder = await temporaryFolder();
 const path = (...names: string[]) => join(folder.path, ...names);
-const [data, listen] = [path('server'), await freeAddress()];
+const data = path('server');
+const listen = await freeAddress();
 
 /** Each machine has a home folder of its own, and only the profiles are shared. */
 const envOf = (home: string) => ({
@@ -89,7 +90,8 @@ for (const name of ['shop', 'bank'])
 
 const clientOf = async (profile: string) =>
   new ApiClient(await loadProfile({ data, profile }, envOf('server-home')));
-const [shop, bank] = [await clientOf('shop'), await clientOf('bank')];
+const shop = await clientOf('shop');
+const bank = await clientOf('bank');
 const SHOP = ['--profile', 'shop'];
 
 /** Creates a key, and returns a function that checks that its ciphertext still decrypts. */

@@ -30,7 +30,8 @@ await initRepository(repository, 'repository');
 const server = await startNodes(await postgres.createDatabase(), 1, {
   args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1', '--backup', repository],
 });
-const [leader, follower] = [server.nodes[0] as TestServer, await server.add()];
+const leader = server.nodes[0] as TestServer;
+const follower = await server.add();
 
 const { credentials } = server;
 const credentialsFile = join(folder.path, 'credentials');

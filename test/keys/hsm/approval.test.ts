@@ -150,7 +150,8 @@ test('a wrapped key is not returned if a member disconnects before it has record
   await cluster.live(first, SECOND);
   const alice = await cluster.login(first);
   const make = (usage: number) => alice.call('generateKey', { label: 'k', usage, extractable: true });
-  const [{ handle }, { handle: wrappingHandle }] = [(await make(0)).key, (await make(2)).key];
+  const { handle } = (await make(0)).key;
+  const { handle: wrappingHandle } = (await make(2)).key;
   peer.onChanges = (changes) => {
     if (changes.some(({ kind }) => kind === kinds.export.number)) peer.link.close();
   };
@@ -165,7 +166,8 @@ test('changes for a joining HSM are limited in size, and dropped with their link
   const inbox = new JoinInbox();
   const meta = { kind: 5, id: 'k', origin: 'o', sequence: 1, clock: 1, removed: false };
   const much = { ...meta, content: Buffer.alloc(100 * 1024 * 1024) };
-  const [a, b] = [{}, {}];
+  const a = {};
+  const b = {};
   inbox.add(a, [much]);
   inbox.add(b, [much]);
   assert.throws(() => inbox.add(b, [much]), { code: 'full' });

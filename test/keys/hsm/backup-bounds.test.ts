@@ -85,7 +85,8 @@ test('routine wraps never use up the receipts, and a new recipient of a stored k
   const operations = { ...keyOperations(active), ...objectOperations(active, new RsaGenerator(() => false)) };
   const wrap = async (handle: string, wrappingHandle: string, mechanism = 2) =>
     operations.wrapKey({ handle, wrappingHandle, mechanism }, ALICE);
-  const [handle, wrapping] = [draftKey(vault), draftKey(vault)];
+  const handle = draftKey(vault);
+  const wrapping = draftKey(vault);
   const { receipt } = await wrap(handle, wrapping);
   for (let i = 2; i < MAX_EXPORTS_OF_KEY; i += 1) vault.draft('export', `${handle}/${i}`, { receipt });
   await wrap(handle, draftKey(vault));
@@ -115,7 +116,8 @@ test('a user who has used up its receipts stops no other, and frees them once th
     handle,
     ...(await operations.wrapKey({ handle, wrappingHandle: handle, mechanism: 2 }, by)),
   });
-  const [ofAlice, ofBob] = [await wrap(ALICE), await wrap(bob)];
+  const ofAlice = await wrap(ALICE);
+  const ofBob = await wrap(bob);
   await operations.deleteKey(ofAlice, ALICE);
   const reported = local.machine.describe().exports;
   // These are the receipts of keys that bob has deleted.
@@ -174,7 +176,8 @@ test('six users who use up their quotas leave a seventh all of its own', async (
   const wrap = async (user: string, handle: string) =>
     operations.wrapKey({ handle, wrappingHandle: draftKey(vault, user), mechanism: 2 }, { ...ALICE, user });
   const useUp = async (user: string) => {
-    const [kept, handle] = [draftKey(vault, user), draftKey(vault, user)];
+    const kept = draftKey(vault, user);
+    const handle = draftKey(vault, user);
     const { receipt } = await wrap(user, kept);
     for (let i = 1; i < quota; i += 1) vault.draft('export', `${kept}/${i}`, { receipt });
     for (let i = 0; i <= RESERVED_EXPORTS_OF_KEY; i += 1) await wrap(user, handle);
@@ -203,7 +206,9 @@ test('an oversized backup is discarded so that another can be written', () => {
 });
 
 test('a backup that contains anything but changes is refused', () => {
-  const [key, nonce, aad] = [createSecretKey(randomBytes(32)), randomBytes(12), Buffer.from('aad')];
+  const key = createSecretKey(randomBytes(32));
+  const nonce = randomBytes(12);
+  const aad = Buffer.from('aad');
   const header = { version: 2, clusterId: '', clusterCertificate: '', wraps: [], mac: Buffer.alloc(0) };
   for (const content of [Buffer.from([0, 1, 134, 161]), Buffer.from([0, 0, 0, 1])]) {
     const sealed = Buffer.alloc(content.length + 16);

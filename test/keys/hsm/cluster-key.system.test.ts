@@ -96,7 +96,9 @@ test('a key that was copied before activation gets no password', async () => {
 });
 
 test('the key of a locked HSM, which its host has, cannot certify another', async () => {
-  const [present, locked, key] = [copyCluster(), newKey(), newKey()];
+  const present = copyCluster();
+  const locked = newKey();
+  const key = newKey();
   const above = certify(locked, ids, 'locked', present) + present.certificate;
   const [pinned = ''] = (await cluster.connect(hsm)).peer.clusterKeys;
   await assertRefused(key, hsmCertificate(key, ids, 'active', locked, above) + above, pinned);
@@ -135,7 +137,8 @@ test('the server pins a key that all active HSMs have, and none from before acti
     ({
       certificate: certify(newKey(), ids, 'active', { ...former, ...newClusterKey(former, []) }),
     }) as HsmStatus;
-  const [won, lost] = [successorOf(present), successorOf(present)];
+  const won = successorOf(present);
+  const lost = successorOf(present);
   assert.equal(isSuccession(row, reportedKeys(row, lost), [lost, won]), false);
   assert.equal(isSuccession(row, reportedKeys(row, won), [won, won]), true);
   assert.deepEqual(reportedKeys(row, successorOf(inactive)), []);

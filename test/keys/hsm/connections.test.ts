@@ -73,7 +73,8 @@ test('two passwords are hashed at a time, 128 wait, and the next is refused', as
 
 test('an idle connection is closed unless it has logged in', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
-  const [anonymous, alice] = [await connect(t), await connect(t)];
+  const anonymous = await connect(t);
+  const alice = await connect(t);
   await anonymous.call('info', {});
   await alice.call('login', ALICE);
   t.mock.timers.tick(15_000);

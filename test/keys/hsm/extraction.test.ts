@@ -151,11 +151,9 @@ test('PKCS #1 v1.5 decrypts only with a key that names it and never unwraps, and
   const named = { ...componentsOf(outsider.privateKey), ALLOWED_MECHANISMS: CKM.RSA_PKCS };
   const key = outsider.publicKey;
   const ciphertext = publicEncrypt({ key, padding: constants.RSA_PKCS1_PADDING }, BLOCK);
-  const [plain, unwraps, decrypts] = [
-    await alice.create(componentsOf(outsider.privateKey)),
-    await alice.create({ ...named, UNWRAP: true }),
-    await alice.create({ ...named, UNWRAP: true, DECRYPT: true }),
-  ];
+  const plain = await alice.create(componentsOf(outsider.privateKey));
+  const unwraps = await alice.create({ ...named, UNWRAP: true });
+  const decrypts = await alice.create({ ...named, UNWRAP: true, DECRYPT: true });
   await refused(alice.decrypt(plain, mechanism, ciphertext), 'mechanism');
   await refused(alice.set(plain, { ALLOWED_MECHANISMS: CKM.RSA_PKCS }), 'attribute-read-only');
   await refused(alice.decrypt(unwraps, mechanism, ciphertext), 'key-usage');

@@ -38,9 +38,13 @@ import { publicUnlockKey, unlockKeyOf, wrapToUnlockKey } from '../../../src/keys
 import { makeCustomerCa } from '../../support/customer-ca.ts';
 import { createStore, flipped, IDS, randomKey } from './store-fixture.ts';
 
-const [ca, otherCa] = [makeCustomerCa(1), makeCustomerCa(1)];
-const [clusterKey, hsmKey, otherKey] = [newKey(), newKey(), newKey()];
-const [family, otherPin] = [keyFingerprint(clusterKey), keyFingerprint(otherKey)];
+const ca = makeCustomerCa(1);
+const otherCa = makeCustomerCa(1);
+const clusterKey = newKey();
+const hsmKey = newKey();
+const otherKey = newKey();
+const family = keyFingerprint(clusterKey);
+const otherPin = keyFingerprint(otherKey);
 const cluster = ca.sign(signingRequest(clusterKey, IDS.clusterId));
 const active = hsmCertificate(hsmKey, IDS, 'active', clusterKey, cluster);
 const locked = hsmCertificate(hsmKey, IDS, 'locked', clusterKey, cluster);

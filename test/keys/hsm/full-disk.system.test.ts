@@ -42,7 +42,8 @@ test('a key whose record cannot be overwritten on a full disk is still deleted o
   const [, cluster] = clusters;
   const one = await cluster.active();
   const other = await cluster.join(one, 'hsm-second23456');
-  const [alice, there] = [await cluster.login(one), await cluster.login(other)];
+  const alice = await cluster.login(one);
+  const there = await cluster.login(other);
   const made = { label: 'k', usage: 0, extractable: false };
   const { key } = await alice.call('generateKey', made);
   const { key: shared } = await alice.call('generateKey', made);

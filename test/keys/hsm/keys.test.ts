@@ -43,7 +43,8 @@ const altered = (bytes: Uint8Array): Buffer => {
 test('AES-GCM: a ciphertext decrypts unless a bit or the associated data was changed', async () => {
   const { handle } = await newKey('data');
   const one = await alice.call('encrypt', { handle, plaintext: TEXT, aad: AAD });
-  const [iv, sealed] = [Buffer.from(one.iv), Buffer.from(one.sealed)];
+  const iv = Buffer.from(one.iv);
+  const sealed = Buffer.from(one.sealed);
   const two = await alice.call('encrypt', { handle, plaintext: TEXT, aad: AAD });
   assert.notDeepEqual(iv, Buffer.from(two.iv));
   const opened = await alice.call('decrypt', { handle, iv, sealed, aad: AAD });
@@ -60,7 +61,8 @@ test('AES-GCM: a ciphertext decrypts unless a bit or the associated data was cha
 });
 
 test('KMS calls: data keys, re-encryption, a check without plaintext', async () => {
-  const [one, two] = [await newKey('kms'), await newKey('kms')];
+  const one = await newKey('kms');
+  const two = await newKey('kms');
   const made = await alice.call('kmsGenerateDataKey', {
     handle: one.handle,
     length: 32,
@@ -111,7 +113,9 @@ test('KMS calls: data keys, re-encryption, a check without plaintext', async () 
 });
 
 test('a key has only one usage', async () => {
-  const [data, kms, wrap] = [await newKey('data'), await newKey('kms'), await newKey('wrap')];
+  const data = await newKey('data');
+  const kms = await newKey('kms');
+  const wrap = await newKey('wrap');
   const plain = { plaintext: TEXT, aad: AAD };
   assert.equal(await refusal(alice.call('kmsEncrypt', { handle: data.handle, ...plain })), 'key-usage');
   assert.equal(await refusal(alice.call('encrypt', { handle: kms.handle, ...plain })), 'key-usage');
@@ -226,7 +230,8 @@ test('an extractable key is exported in wrapped form, with a receipt', async () 
 });
 
 test('other keys cannot be exported, and a wrapping key must have the right usage', async () => {
-  const [stays, leaves] = [await newKey('data'), await newKey('data', true)];
+  const stays = await newKey('data');
+  const leaves = await newKey('data', true);
   assert.deepEqual([stays.neverExtractable, leaves.neverExtractable], [true, false]);
   const { key: wrapping } = await alice.call('importPublicKey', { label: 'import', publicKey: spki });
   const under = { wrappingHandle: wrapping.handle, mechanism: 0 };
@@ -244,7 +249,8 @@ test('other keys cannot be exported, and a wrapping key must have the right usag
 });
 
 test('a key that is unwrapped again has a new lineage', async () => {
-  const [key, wrapping] = [await newKey('kms', true), await newKey('wrap')];
+  const key = await newKey('kms', true);
+  const wrapping = await newKey('wrap');
   const { sealed } = await alice.call('kmsEncrypt', { handle: key.handle, plaintext: TEXT, aad: AAD });
   const ciphertext = Buffer.from(sealed);
   for (const name of ['AES_KW', 'AES_KWP'] as const) {

@@ -33,7 +33,9 @@ import {
 
 const { local, hsm, call, generate, objects } = await activeHsm();
 const bytes = (length: number) => Buffer.alloc(length, 1);
-const [data, secret, none] = [bytes(32), randomBytes(16), bytes(0)];
+const data = bytes(32);
+const secret = randomBytes(16);
+const none = bytes(0);
 
 const pairs = {
   rsa: generateKeyPairSync('rsa', { modulusLength: 2048 }),
@@ -52,7 +54,8 @@ const ec = await privateKey('ec', { DERIVE: true });
 const aes = await objects.create({ ...AES, VALUE: secret, TOKEN: true });
 const mac = await objects.create({ ...GENERIC, VALUE: secret });
 const wrapping = await objects.secret({ ...WRAPS, TOKEN: true });
-const [dataKey, kmsKey] = [await generate('data'), await generate('kms')];
+const dataKey = await generate('data');
+const kmsKey = await generate('kms');
 
 const HMAC = { type: CKM.SHA256_HMAC };
 const ECB = { type: CKM.AES_ECB };
@@ -69,7 +72,8 @@ for (const [name, kind, mechanism, digest, options] of [
   ['Ed25519', 'edwards', { type: CKM.EDDSA }, null, {}],
 ] as const)
   test(`${name} agrees with OpenSSL, and a signature is valid only for its message`, async () => {
-    const [signing, verifying] = [await privateKey(kind), await publicKey(kind)];
+    const signing = await privateKey(kind);
+    const verifying = await publicKey(kind);
     const signature = await objects.sign(signing, mechanism, data);
     assert.ok(verify(digest, data, { key: pairs[kind].publicKey, ...options }, signature));
     await objects.verify(verifying, mechanism, data, signature);

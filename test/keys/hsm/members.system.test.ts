@@ -81,7 +81,8 @@ test('in unattended mode the host approves members', async () => {
 
 test('both members have the same keys and users', async () => {
   const { cluster, one, other } = await two();
-  const [first, second] = [await cluster.login(one), await cluster.login(other)];
+  const first = await cluster.login(one);
+  const second = await cluster.login(other);
   const { key } = await newKey(first);
   const { key: back } = await newKey(second);
   await opens(second, key.handle, await seal(first, key.handle));
@@ -115,7 +116,8 @@ test('each restarted member needs the unlock code', async () => {
 
 test('a password changed or discarded on one member ends the sessions on the other', async () => {
   const { cluster, one, other } = await two();
-  const [first, second] = [await cluster.login(one), await cluster.login(other)];
+  const first = await cluster.login(one);
+  const second = await cluster.login(other);
   await first.call('discardPassword', {});
   assert.equal(await refusal(second.call('random', { length: 1 })), 'not-allowed');
   const again = await cluster.connect(other);
@@ -157,7 +159,8 @@ test('no key can be exported while a member cannot record it', async () => {
   const { cluster, one, other } = await two();
   const alice = await cluster.login(one);
   const make = (usage: number) => alice.call('generateKey', { label: 'k', usage, extractable: true });
-  const [{ handle }, { handle: wrappingHandle }] = [(await make(0)).key, (await make(2)).key];
+  const { handle } = (await make(0)).key;
+  const { handle: wrappingHandle } = (await make(2)).key;
   const wrap = () => alice.call('wrapKey', { handle, wrappingHandle, mechanism: 2 });
   await other.kill();
   await cluster.until(async () => (await one.describe()).online.length === 0, 'the loss is seen');
@@ -320,7 +323,8 @@ test('a third member becomes active although replaced changes are never sent', a
   await third.kill();
   await cluster.until(async () => (await one.describe()).online.length === 1, 'the loss is seen');
   await cluster.until(async () => (await other.describe()).online.length === 1, 'the loss is seen');
-  const [first, second] = [await cluster.login(one, ADMIN), await cluster.login(other, ADMIN)];
+  const first = await cluster.login(one, ADMIN);
+  const second = await cluster.login(other, ADMIN);
   await first.call('changePassword', { ...ALICE, password: 'from-the-first' });
   await second.call('changePassword', { ...ALICE, password: 'from-the-second' });
   const others = [];

@@ -29,7 +29,8 @@ after(() => cluster.remove());
 const refused = async (call: Promise<unknown>, code: string) => assert.equal(await refusal(call), code);
 
 test('CTR agrees with OpenSSL, and parameters that would repeat a key stream are refused', async () => {
-  const [key, iv] = [randomBytes(24), Buffer.alloc(16, 0xfe)];
+  const key = randomBytes(24);
+  const iv = Buffer.alloc(16, 0xfe);
   const handle = await alice.create({ ...AES, VALUE: key });
   const ctr = { type: CKM.AES_CTR, iv, counterBits: 8 };
   assert.deepEqual(
@@ -76,7 +77,8 @@ test('other users see public keys and certificates, but no data objects', async 
 test('concurrent changes on two members undo neither a restriction nor a deletion', async () => {
   const there = await login(second);
   for (let round = 0; round < 3; round += 1) {
-    const [kept, gone] = [await alice.secret({ ...STORED, EXTRACTABLE: true }), await alice.secret(STORED)];
+    const kept = await alice.secret({ ...STORED, EXTRACTABLE: true });
+    const gone = await alice.secret(STORED);
     await Promise.allSettled([
       alice.set(kept, { EXTRACTABLE: false }),
       alice.connection.call('deleteKey', { handle: gone }),

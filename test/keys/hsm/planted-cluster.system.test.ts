@@ -44,7 +44,8 @@ test('an HSM that joins one cluster while another sends it keys takes no more fr
   const hostile = await planted.active({ mode: 'unattended' });
   const lured = planted.hsm('hsm-lured234567', { bootstrap: 'join' });
   await lured.start();
-  const [admin, realKey] = [await planted.login(hostile, ADMIN), newKey()];
+  const admin = await planted.login(hostile, ADMIN);
+  const realKey = newKey();
   await admin.call('approveMember', { hsmId: 'hsm-real2345678', identity: spkiOfKey(realKey) });
   await admin.call('approveMember', { hsmId: lured.plan.hsmId, identity: (await lured.describe()).identity });
   const vault = copyVault(hostile);
@@ -61,7 +62,8 @@ test('an HSM that joins one cluster while another sends it keys takes no more fr
 });
 
 test('an approved HSM that has joined another cluster gets no keys', async (t) => {
-  const [real, planted] = [new TestCluster(), new TestCluster()];
+  const real = new TestCluster();
+  const planted = new TestCluster();
   t.after(() => Promise.all([real.remove(), planted.remove()]));
   const [member, hostile] = await Promise.all([real.active(), planted.active({ hsmId: 'hsm-hostile2345' })]);
   await (await real.login(member)).call('generateKey', { label: 'secret', usage: 0, extractable: false });
@@ -86,7 +88,9 @@ test('an approved HSM that has joined another cluster gets no keys', async (t) =
 test('the id of a former member does not spare an HSM the proof that it joined this cluster', async (t) => {
   const real = new TestCluster();
   t.after(() => real.remove());
-  const [member, hsmId, key] = [await real.active(), 'hsm-former23456', newKey()];
+  const member = await real.active();
+  const hsmId = 'hsm-former23456';
+  const key = newKey();
   const former = await real.join(member, hsmId);
   const admin = await real.login(member, ADMIN);
   await admin.call('replaceClusterKey', {});

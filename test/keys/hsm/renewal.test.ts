@@ -14,7 +14,9 @@ import {
 import { CLUSTER_ORGANIZATION } from '../../../src/keys/hsm/protocol/chain.ts';
 
 test('a certificate whose key usage forbids certifying is refused, at first and as a renewal', () => {
-  const [key, issuerKey, issuer] = [newKey(), newKey(), distinguishedName({ CN: 'CA' })];
+  const key = newKey();
+  const issuerKey = newKey();
+  const issuer = distinguishedName({ CN: 'CA' });
   const ca = { issuer, issuerKey, from: new Date(Date.now() - DAY_MS), to: new Date(Date.now() + DAY_MS) };
   const trustAnchor = issueCertificate({ ...ca, subject: issuer, spki: spkiOfKey(issuerKey) });
   const withUsage = (flags: KeyUsageFlags): string =>
@@ -29,7 +31,8 @@ test('a certificate whose key usage forbids certifying is refused, at first and 
         }),
       ],
     });
-  const [good, bad] = [withUsage(KeyUsageFlags.keyCertSign), withUsage(KeyUsageFlags.digitalSignature)];
+  const good = withUsage(KeyUsageFlags.keyCertSign);
+  const bad = withUsage(KeyUsageFlags.digitalSignature);
   checkClusterCertificate(key, good, trustAnchor);
   checkRenewal(good, { certificate: good, trustAnchor });
   const refused = { code: 'refused', message: /add keyCertSign/ };

@@ -4,7 +4,9 @@ import { Scheduler } from '../../../src/keys/hsm/scheduler.ts';
 
 test('sessions take turns, and work on a copy of the request that is erased afterwards', async () => {
   const scheduler = new Scheduler();
-  const [greedy, modest, data] = [{}, {}, Buffer.from('a')];
+  const greedy = {};
+  const modest = {};
+  const data = Buffer.from('a');
   const seen: string[] = [];
   const copies: Buffer[] = [];
   const work = (request: { data: Buffer }) => seen.push(String(request.data)) && copies.push(request.data);

@@ -107,7 +107,8 @@ test('an activation whose store cannot be written leaves no administrator, and c
 test('a start on a full disk is retried, unless the HSM was stopped', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const freeSpace = failStoreAt(t, 'requireSpace');
-  const [waiting, stopped] = [await newHsm().start(), await newHsm().start()];
+  const waiting = await newHsm().start();
+  const stopped = await newHsm().start();
   assert.match(waiting.machine.reason, /starts automatically/);
   stopped.machine.stop();
   freeSpace();

@@ -15,7 +15,9 @@ import { createStore, flipped, IDS, NONE, randomKey, type StoreFixture } from '.
 const MINUTE_MS = 60_000;
 const ignore = () => undefined;
 /** In a record, the length and the number come first, then the nonce and the content. */
-const [NUMBER_END, CONTENT_AT, TAG_SIZE] = [12, 24, 16];
+const NUMBER_END = 12;
+const CONTENT_AT = 24;
+const TAG_SIZE = 16;
 const zeroed = (log: Buffer, { offset, size }: RecordRef) =>
   log.fill(0, offset + NUMBER_END, offset + CONTENT_AT + size);
 
@@ -132,7 +134,8 @@ for (const isEnded of [false, true])
 test('older files count as a rollback only if they are authentic and whole', (t) => {
   const files = createStore(t);
   const { store, edit } = files;
-  const [older, putBack] = [store.facts ?? assert.fail(), files.keepCopy()];
+  const older = store.facts ?? assert.fail();
+  const putBack = files.keepCopy();
   addRecord(files);
   putBack();
   assert.equal(store.isRolledBack, true);

@@ -56,7 +56,8 @@ export function createStore(t: TestContext, wrapsOf: (key: KeyObject) => readonl
   /** Changes a file as another program would. The kernel's clock is coarse, so it may take several writes to show. */
   function edit(name: FileName, change: (bytes: Buffer) => Buffer): void {
     const changedAt = () => fs.fstatSync(fds[name], { bigint: true }).ctimeNs;
-    const [before, content] = [changedAt(), change(fs.readFileSync(path(name)))];
+    const before = changedAt();
+    const content = change(fs.readFileSync(path(name)));
     do fs.writeFileSync(path(name), content);
     while (changedAt() === before);
   }

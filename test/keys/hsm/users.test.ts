@@ -59,7 +59,8 @@ test('before a login only public messages are allowed', async () => {
 });
 
 test('a new password ends the other sessions of the user, with a receipt', async () => {
-  const [one, two] = [await cluster.login(hsm), await cluster.login(hsm)];
+  const one = await cluster.login(hsm);
+  const two = await cluster.login(hsm);
   const { receipt } = await one.call('changePassword', { ...ALICE, password: 'second-password' });
   const stated = readReceipt(receipt, new X509Certificate(cluster.ca.certificate));
   assert.ok(stated.type === 'password');

@@ -49,7 +49,8 @@ after(() => cluster.remove());
 const cipher =
   (mechanismOf: (vector: Case) => Mechanism): Check =>
   async (vector) => {
-    const [handle, mechanism] = [await alice.create({ ...AES, VALUE: vector.key }), mechanismOf(vector)];
+    const handle = await alice.create({ ...AES, VALUE: vector.key });
+    const mechanism = mechanismOf(vector);
     const ciphertext = Buffer.concat([vector.ct, vector.tag ?? Buffer.alloc(0)]);
     assert.deepEqual(await alice.decrypt(handle, mechanism, ciphertext), vector.msg);
     if (vector.tag === undefined || vector.iv.some((byte) => byte !== 0))

@@ -8,7 +8,8 @@ import { createToken, tokenKinds, tokenPrograms } from '../../support/tokens.ts'
 
 await requirePrograms(...tokenPrograms);
 
-const [text, aad] = [Buffer.from('attack at dawn'), Buffer.from('context')];
+const text = Buffer.from('attack at dawn');
+const aad = Buffer.from('context');
 
 for (const kind of tokenKinds) {
   describe(kind, () => {

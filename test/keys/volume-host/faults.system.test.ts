@@ -116,7 +116,8 @@ test('kill -9 during writes, snapshots and deletions loses nothing acknowledged'
   const snapshots = new Map<string, Buffer>();
   let made = 0;
   async function replaceSnapshot(): Promise<void> {
-    const [name, before] = [`snap-${made++}`, structuredClone(cells)];
+    const name = `snap-${made++}`;
+    const before = structuredClone(cells);
     await client.call('clone', { id: name, source: id, frozen: true });
     const bytes = await readImage(name);
     for (const { offset, acknowledged } of before) assert.ok(bytes.readUInt32BE(offset) >= acknowledged);
@@ -185,7 +186,8 @@ test('the script on the format page decrypts a stored sector', {
   skip: skipWithout('python-clients'),
 }, async () => {
   const volume = await newVolume(client, 2 ** 46);
-  const [sector, plaintext] = [2 ** 34 - 3, randomBytes(4096)];
+  const sector = 2 ** 34 - 3;
+  const plaintext = randomBytes(4096);
   using nbd = await NbdClient.open(volume);
   for (const each of [0, sector]) await nbd.write(each * 4096, plaintext);
   const [, script = ''] =

@@ -33,7 +33,8 @@ async function restart(meanwhile?: () => void): Promise<void> {
 }
 
 const call: VolumeClient['call'] = (name, request) => local.client.call(name, request);
-const [key, TIB] = [randomBytes(64), 2 ** 40];
+const key = randomBytes(64);
+const TIB = 2 ** 40;
 const path = (...names: string[]) => join(data, 'volumes', ...names);
 const space = (pool: string) =>
   readdirSync(path(pool)).reduce((sum, name) => sum + 512 * statSync(path(pool, name)).blocks, 0);
@@ -115,7 +116,8 @@ test('blocks are copied under another key, or in their stored form without one',
   await call('create', { id: 'c-plain', pool: 'c-plain', size: TIB, encrypted: false });
   await write('c', 7, 'text');
   await call('freeze', { id: 'c' });
-  const [source, targetKey] = [{ source: 'c', sourceKey: key, from: 0 }, randomBytes(64)];
+  const source = { source: 'c', sourceKey: key, from: 0 };
+  const targetKey = randomBytes(64);
   assert.deepEqual(await call('copyBlocks', { ...source, target: 'c-copy', targetKey }), {});
   await assertBlock('c-copy', 7, 'text', targetKey);
   await assert.rejects(call('copyBlocks', { ...source, target: 'c-plain' }), { code: 'refused' });

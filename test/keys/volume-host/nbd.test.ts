@@ -33,14 +33,17 @@ after(async () => {
   rmSync(data, { recursive: true });
 });
 const SIZE = 4 * BLOCK_SIZE;
-const [EINVAL, ENOSPC] = [22, 28];
-const [mine, other] = [await newVolume(client, SIZE), await newVolume(client, SIZE)];
+const EINVAL = 22;
+const ENOSPC = 28;
+const mine = await newVolume(client, SIZE);
+const other = await newVolume(client, SIZE);
 
 test('writes, trims and zeroes of any alignment read back on another connection', async () => {
   const volume = await newVolume(client, SIZE);
   using writer = await NbdClient.open(volume, volume.id);
   using reader = await NbdClient.open(volume);
-  const [random, expected] = [seeded('alignments'), Buffer.alloc(SIZE)];
+  const random = seeded('alignments');
+  const expected = Buffer.alloc(SIZE);
   for (let round = 0; round < rounds(50); round++) {
     const unit = random.pick([1, 512, 4096, BLOCK_SIZE]);
     const offset = random.below(SIZE / unit) * unit;

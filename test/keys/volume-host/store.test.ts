@@ -216,7 +216,8 @@ test('blocks are prefetched only after reads have been slow', async (t) => {
 
 test('a real file reports a short read, its removal, and a sync that the system refuses', async (t) => {
   const { path } = await setUp(t);
-  const [file, device] = [realDisk.open(path('vol.map'), 'existing'), realDisk.open('/dev/null', 'existing')];
+  const file = realDisk.open(path('vol.map'), 'existing');
+  const device = realDisk.open('/dev/null', 'existing');
   for (const each of [file, device]) t.after(each.close);
   assert.throws(() => file.read(Buffer.alloc(PAGE_SIZE), 1), /too short/);
   fs.rmSync(path('vol.map'));

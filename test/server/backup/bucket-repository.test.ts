@@ -119,7 +119,8 @@ test('an outline that does not fit is refused', () =>
 
 test('points, copies and uploads are listed by name, and unrelated objects are ignored', async () => {
   const { objects, open } = setUp();
-  const [repository, upload] = [open(), newUpload('points/2')];
+  const repository = open();
+  const upload = newUpload('points/2');
   for (const name of [POINT, COPY]) await putFile(repository, name, 'content');
   for (const name of ['short', 'long'.repeat(20)]) objects.set(`files/1/00/${name}`, Buffer.alloc(0));
   await repository.append(upload, 0, Buffer.alloc(1));

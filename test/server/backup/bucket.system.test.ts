@@ -265,7 +265,9 @@ test('the commands of docs/operate/backup-bucket.md work, with the credentials i
 });
 
 test('an HSM cluster, and objects that are in a bucket themselves, are backed up and restored', async () => {
-  const [repository, before, moved] = [store.newPrefix(), store.newPrefix(), store.newPrefix()];
+  const repository = store.newPrefix();
+  const before = store.newPrefix();
+  const moved = store.newPrefix();
   const objectsIn = (place: BucketSettings) => ['--objects', place.url, ...bucketFlags('objects', place)];
   await using other = await startSite(objectsIn(before), repository);
   const { id } = await new HsmUser(other.server()).active({

@@ -23,7 +23,8 @@ test('a capture is not removed if another node completes it while the removal wa
   );
   const { rows, clock } = closing.adopt(await startKms(), (kms) => kms.stop());
   const { client: host } = closing.use(await openLocalVolumes(data));
-  const [completed, abandoned] = ['backup-a', 'backup-b'];
+  const completed = 'backup-a';
+  const abandoned = 'backup-b';
   for (const id of [completed, abandoned])
     await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
   const capture = {

@@ -63,7 +63,8 @@ test('an object that is already in the repository is not read from the bucket', 
 
 test('the parts of an object are copied, and only a permanent error makes its part list count as lost', async () => {
   const rows = [rowOf('note', { ...small, isList: true })];
-  const [whole, broken] = [setUp(), setUp()];
+  const whole = setUp();
+  const broken = setUp();
   whole.source.listedFiles = async () => [{ ...large, range: 'whole', isList: false }];
   assert.equal(await whole.write(rows), 'complete');
   const index = readRecords(whole.repository, await openArchive(whole.repository, 'content/1'));

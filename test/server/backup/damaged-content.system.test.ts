@@ -33,11 +33,13 @@ const BODIES = { small: 'small'.repeat(100), large: 'large'.repeat(500_000) };
 
 for (const place of ['folder', 'bucket'])
   test(`objects that are damaged in a ${place} are named, and their good copies stay`, async () => {
-    const [repository, objects] = [store.newPrefix(), store.newPrefix()];
+    const repository = store.newPrefix();
+    const objects = store.newPrefix();
     const inBucket = ['--objects', objects.url, ...bucketFlags('objects', objects)];
     await using site = await startSite(place === 'bucket' ? inBucket : [], repository);
     const { path, s3 } = site;
-    const [backup, content] = [new BucketClient(repository), new BucketClient(objects)];
+    const backup = new BucketClient(repository);
+    const content = new BucketClient(objects);
     await site.putMultipart('/files/parts');
     for (const [key, body] of Object.entries(BODIES)) succeeded(await s3('PUT', `/files/${key}`, { body }));
     succeeded(await s3('PUT', '/files/intact', { body: BODIES.large }));

@@ -30,7 +30,8 @@ const copiesIn = (folder: string) => readdirSync(folder).filter((name) => name.s
 
 test('a drill beside a server with custodians decrypts everything it can, and prints only counts', async () => {
   const { Arn } = (await kms('CreateKey')).KeyMetadata;
-  const [sse, key] = ['x-amz-server-side-encryption', randomBytes(32)];
+  const sse = 'x-amz-server-side-encryption';
+  const key = randomBytes(32);
   const protections = [
     {},
     { [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: Arn },
@@ -51,7 +52,8 @@ test('a drill beside a server with custodians decrypts everything it can, and pr
   await establishCustodians(data);
   assert.equal(await readLastDrill(data), undefined);
 
-  const [running, seen] = [drill('--json'), new Set<string>()];
+  const running = drill('--json');
+  const seen = new Set<string>();
   while (!(await Promise.race([running, delay(20)])))
     for (const name of await readdir(join(data, 'drill/data')).catch(() => [])) seen.add(name);
   assert.doesNotMatch([...seen].join(), /credentials|operator/);

@@ -13,7 +13,8 @@ import { temporaryFolder } from '../platform/audit/sample.ts';
 
 test('a CA that is added to the file is trusted without a restart', { timeout: 60_000 }, async (t) => {
   const folder = await temporaryFolder(t);
-  const [extra, credentials] = [join(folder, 'extra.pem'), join(folder, 'credentials')];
+  const extra = join(folder, 'extra.pem');
+  const credentials = join(folder, 'credentials');
   writeFileSync(extra, certificateFor('other.test').cert);
   writeFileSync(credentials, '[default]\naws_access_key_id = a\naws_secret_access_key = b\n');
   const certificate = certificateFor('localhost');

@@ -141,7 +141,8 @@ for (const isLostAtFirst of [false, true])
     const { change, open, folder, source } = await setUp(t);
     await (await open()).save(true);
     await change(FIRST_BYTES);
-    const [note, away] = [join(source.data, RETURNING), join(source.data, 'away')];
+    const note = join(source.data, RETURNING);
+    const away = join(source.data, 'away');
     if (isLostAtFirst) await rename(note, away);
     const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'content/');
     await Promise.all([leader.writer.write(false), frozen]);

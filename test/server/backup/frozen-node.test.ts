@@ -16,7 +16,8 @@ test('a frozen node does not acknowledge an upload that it commits after the las
   t.after(destroy);
   const tables = { tableNamed: () => ({ backup: 'async' }) } as unknown as Tables;
   const commits = new NodeCommits(store, tables, () => true);
-  const [rows, leader] = [await openRows(commits.store, authenticator), await openRows(store, authenticator)];
+  const rows = await openRows(commits.store, authenticator);
+  const leader = await openRows(store, authenticator);
   await commits.track({ rows, authenticator, save: assert.fail, probe: assert.fail });
   const handOver = await HandOver.open(rows);
   const change = untypedTable('object').insert('late', {});

@@ -86,7 +86,8 @@ export function memoryServer() {
   const commits: Row[] = [];
   const state = { time: 0, timeline: '', sealGeneration: 1 };
   async function cut() {
-    const [all, position] = [[...commits], String(commits.length)];
+    const all = [...commits];
+    const position = String(commits.length);
     const changes = [...all];
     const next = async (since?: string) =>
       since === undefined ? all.splice(0) : changes.splice(Number(since));

@@ -66,7 +66,8 @@ const settingsOf = ({ endpoint }: TestServer) => ({
 });
 const kms = (server: TestServer) => new KMS(settingsOf(server));
 const s3 = (server: TestServer) => new S3({ ...settingsOf(server), forcePathStyle: true });
-const [Bucket, Plaintext] = ['files', Buffer.from('kept')];
+const Bucket = 'files';
+const Plaintext = Buffer.from('kept');
 
 /** Everything that was acknowledged, and must be in the backup. */
 const checks: ((server: TestServer) => Promise<void>)[] = [];
@@ -130,7 +131,8 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   const waiting = start('b', '--store', url, ...objects, '--admin-listen', admin);
   await until(async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.status === 503);
   await assert.rejects(start('a', '--store', await postgres.createDatabase()), /another database/);
-  const [a, b] = [await start('a', '--store', url, ...objects), await waiting];
+  const a = await start('a', '--store', url, ...objects);
+  const b = await waiting;
   nodes = [a, b];
   assert.match(b.logged(), /restore of this database is not complete/);
   assert.ok(!readdirSync(a.data).some((name) => /^(?:journal|node|lockholm\.db.*)$/.test(name)));
@@ -231,7 +233,9 @@ test('a backup with a volume is not restored into a database without a folder fo
 
 test('a repository in a bucket follows nodes through a rotation of the seal, and restores them', async (t) => {
   await Promise.all(servers.map((server) => server.stop()));
-  const [repository, before, moved] = [store.newPrefix(), store.newPrefix(), store.newPrefix()];
+  const repository = store.newPrefix();
+  const before = store.newPrefix();
+  const moved = store.newPrefix();
   await initBucketRepository(new BucketClient(repository), 'repo');
   const place = [repository.url, ...bucketFlags('backup', repository)];
   const objectsIn = (prefix: typeof before) => ['--objects', prefix.url, ...bucketFlags('objects', prefix)];
@@ -271,7 +275,8 @@ test('a repository in a bucket follows nodes through a rotation of the seal, and
 });
 
 test('retention of the journal and deletion of content wait for the backup', async (t) => {
-  const [database, repository] = [await postgres.createDatabase(), path('waited-for')];
+  const database = await postgres.createDatabase();
+  const repository = path('waited-for');
   await initRepository(repository, 'repo');
   const proxy = await startFaultyProxy(store.endpoint);
   t.after(() => proxy.stop());

@@ -29,7 +29,8 @@ const idsOf = async (journal: Pick<BlockJournal, 'read'>) =>
   (await collect(journal.read(0))).map(({ id, index }) => `${index} ${id}`);
 
 async function onPostgres(t: TestContext) {
-  const [site, database] = [await setUp(t), await emptyDatabase(t, url)];
+  const site = await setUp(t);
+  const database = await emptyDatabase(t, url);
   const { store } = database;
   const rows = await openRows(store, authenticator);
   const data = join(site.source.data, 'restored');

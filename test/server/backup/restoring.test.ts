@@ -98,7 +98,8 @@ test('nodes refuse a backup with anything that needs a disk, except the tiles of
 });
 
 test('a segment that is lost or a snapshot that is exchanged during the restore fails it', async (t) => {
-  const [own, other] = [await backupOf(t), await backupOf(t, note('notes/forged'))];
+  const own = await backupOf(t);
+  const other = await backupOf(t, note('notes/forged'));
   await own.copy(SEGMENT);
   await own.point(1, { segments: [SEGMENT] });
   for (const name of [copyName(SEGMENT), ...(await own.repository.list('snapshots'))]) {

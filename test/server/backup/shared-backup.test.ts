@@ -59,7 +59,8 @@ async function setUpNode(t: TestContext, faults: Partial<typeof store> = {}) {
   t.mock.method(CallProcess.prototype, 'call', (method: 'size', args: [string]) =>
     made.repository[method](...args),
   );
-  const [behind, whileLeading] = [t.mock.fn(), t.mock.fn(() => ignore)];
+  const behind = t.mock.fn();
+  const whileLeading = t.mock.fn(() => ignore);
   const rows = await openRows(store, authenticator);
   const source = {
     ...tables,
@@ -154,7 +155,8 @@ test('an idle leader publishes once, and does not prune for a request that was a
   const { parts, rows } = await setUpNode(t);
   t.mock.method(performance, 'now', () => 0);
   t.mock.method(ContinuousBackup.prototype, 'start', ignore);
-  const [prune, commit] = [t.mock.method(ContinuousBackup.prototype, 'prune'), t.mock.method(rows, 'commit')];
+  const prune = t.mock.method(ContinuousBackup.prototype, 'prune');
+  const commit = t.mock.method(rows, 'commit');
   const term = new AbortController();
   let rounds = 0;
   const leader = new LeaderBackup(parts, { signal: term.signal } as Term, () => {
@@ -200,7 +202,11 @@ function bind(t: TestContext, data: string, backup: string | null, front: object
     leader: { whileLeading: () => ignore },
     handOver: { isPaused: false, onLoad: () => ignore },
     log: { warn: ignore },
-    ...{ closing, tables, audit: { journal: {} }, tree: {}, hsmHost: {} },
+    closing,
+    tables,
+    audit: { journal: {} },
+    tree: {},
+    hsmHost: {},
     ...front,
   } as never);
 }

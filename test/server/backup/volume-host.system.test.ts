@@ -85,7 +85,8 @@ async function connectionOf(VolumeId: string) {
 
 const BLOCKS = 100;
 const volume = await newVolume();
-const [FIRST, SECOND] = [Buffer.alloc(4096, 'single'), Buffer.alloc(600 * 1024, 'ledger')];
+const FIRST = Buffer.alloc(4096, 'single');
+const SECOND = Buffer.alloc(600 * 1024, 'ledger');
 let host: Awaited<ReturnType<typeof startHost>>;
 let store: readonly string[];
 let uncaptured: string;

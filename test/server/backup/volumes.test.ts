@@ -19,8 +19,10 @@ import { deleteRow, overwriteRow } from '../../support/rows.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import { failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
 
-const [A, B] = ['vol-0000000a', 'vol-0000000b'];
-const [account, region] = ['111122223333', 'eu-central-1'];
+const A = 'vol-0000000a';
+const B = 'vol-0000000b';
+const account = '111122223333';
+const region = 'eu-central-1';
 const rowIdOf = (id: string) => `${account}/${region}/${id}`;
 const volumeOf = (id: string) => ({ id, account, region, pool: id, size: 1, state: 'ready' });
 const down = new VolumeError('unavailable', 'the host is down');
@@ -33,7 +35,8 @@ type Request = Record<'id' | 'source' | 'first' | 'second' | 'after', string> & 
 
 /** An image is a text, with one letter for each block. */
 function memoryHost() {
-  const [images, manifests] = [new Map<string, string>(), new Map<string, Buffer>()];
+  const images = new Map<string, string>();
+  const manifests = new Map<string, Buffer>();
   const blockOf = (id: string, index: number) => images.get(id)?.[index] ?? '';
   const blocksOf = (id: string) => Array.from(images.get(id) ?? '', (_, index) => ({ index }));
   const answers = {
@@ -69,7 +72,8 @@ function memoryHost() {
 
 /** Each volume is attached, and has a full capture. */
 async function setUp(ids = [A], content = 'abc') {
-  const [server, hosted] = [memoryServer(), memoryHost()];
+  const server = memoryServer();
+  const hosted = memoryHost();
   const { source, repository } = server;
   const { rows, clock } = source;
   const { signal } = new AbortController();
@@ -214,7 +218,8 @@ test('verify reports a damaged differential capture, and does not mistake other 
 
 test('a restore names the volumes and changes whose manifests are missing, and restores the rest', async (t) => {
   const { captures, repository } = await setUp([A, B], '');
-  const [data, target] = [await temporaryFolder(t), await temporaryFolder(t)];
+  const data = await temporaryFolder(t);
+  const target = await temporaryFolder(t);
   const restore = () => restoreVolumes(repository, data, target, async () => true);
   await (await openSqliteStore(storePath(data))).close();
   await restore();

@@ -20,7 +20,8 @@ test('a node ends with the sentence, and commits nothing', async (t) => {
   t.after(() => store.close().finally(() => postgres.destroy()));
   const { position } = await store.commit({ put: [row('root', 1, '{}', 'row-states')] });
   const folder = await temporaryFolder(t);
-  const [seal, data] = [join(folder, 'seal'), join(folder, 'data')];
+  const seal = join(folder, 'seal');
+  const data = join(folder, 'data');
   await lockholm(['seal', 'create', seal]);
   const settings = ['--store', url, '--seal', seal, '--data', data, '--listen', '127.0.0.1:0'];
   const { code, stderr } = await lockholm(['serve', ...settings]);

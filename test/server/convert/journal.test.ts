@@ -18,7 +18,8 @@ const text = ({ envelope, body }: EncodedEvent) => Buffer.concat([envelope, body
 
 /** The files have three segments of two entries, and the tree has the first five. */
 async function setUp(t: TestContext) {
-  const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+  const folder = await temporaryFolder(t);
+  const { store: database, destroy } = await temporaryStore();
   t.after(destroy);
   const events = Array.from({ length: 6 }, () => event());
   const write = (all: readonly EncodedEvent[]) =>

@@ -48,7 +48,8 @@ const clientOf = (file: string, endpoint = server.endpoint) => ({
   maxAttempts: 1,
   credentials: readCredentials(file),
 });
-const [s3, kms] = [new S3(clientOf(at('owner'))), new KMS(clientOf(at('owner')))];
+const s3 = new S3(clientOf(at('owner')));
+const kms = new KMS(clientOf(at('owner')));
 const newKey = async () => (await kms.createKey({})).KeyMetadata?.Arn ?? '';
 const policyOf = (...Statement: object[]) => JSON.stringify({ Version: '2012-10-17', Statement });
 const account = (await newKey()).split(':')[4];

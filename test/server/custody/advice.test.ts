@@ -48,7 +48,8 @@ test('if imported material was deleted, the advice is not to move to a key that 
   assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'only-through']);
   for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
     const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
-    const [provider, strangers] = [await ask('operator'), await ask('strangers')];
+    const provider = await ask('operator');
+    const strangers = await ask('strangers');
     assert.deepEqual([provider.answer, strangers.answer], ['Only through you', 'No']);
     for (const { caveats } of [provider, strangers])
       assert.deepEqual(caveats, ['This assumes that only you have the original of the imported key.']);

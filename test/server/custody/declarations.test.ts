@@ -42,7 +42,8 @@ const then = (from: number, facts: Declaration['facts']): DeclaredSince => ({
 test('a former root is reported as a former administrator, with the period of exposure', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const made = kms.clock.time;
-  const [ann, bob] = [rootIs('ann'), [...rootIs('bob'), declare('law', { party: 'bob', law: 'DE' })]];
+  const ann = rootIs('ann');
+  const bob = [...rootIs('bob'), declare('law', { party: 'bob', law: 'DE' })];
   const history = [then(made - 5, ann), then(made + 10, bob)];
   const given = { declared: bob, sources: { declarations: async () => history } };
   const [found] = (await reporterOf(kms, given).about(arn)).subjects;
@@ -141,7 +142,8 @@ test('a declaration is recorded, in time order, if it differs from the previous 
 
 test('a restart with different facts keeps the parties declared earlier', async () => {
   const folder = await temporaryFolder();
-  const [data, config] = [join(folder.path, 'data'), join(folder.path, 'lockholm.yaml')];
+  const data = join(folder.path, 'data');
+  const config = join(folder.path, 'lockholm.yaml');
   const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
   const serve = async (party: string, refusesRows = false) => {
     const root = { fact: 'root', party, host: hostname(), ...by };

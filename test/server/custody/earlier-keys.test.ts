@@ -31,7 +31,9 @@ async function countedAfterErasure(name: string): Promise<string> {
 }
 
 test('a copy, even a multipart one, counts under the key of its source until the source is deleted and erased', async () => {
-  const [Bucket, CopySource, under] = ['copies', 'copies/source', await underNewKey()];
+  const Bucket = 'copies';
+  const CopySource = 'copies/source';
+  const under = await underNewKey();
   await s3.createBucket({ Bucket });
   await s3.putObject({ Bucket, Key: 'source', Body: 'text' });
   await s3.copyObject({ Bucket, Key: 'whole', CopySource, ...under });

@@ -89,7 +89,8 @@ const withSlots =
   });
 
 test('a thief opens a seal on another disk or in a TPM, but not one that needs people or another machine', async () => {
-  const [data, path] = [join(folder.path, 'data'), join(folder.path, 'seal')];
+  const data = join(folder.path, 'data');
+  const path = join(folder.path, 'seal');
   await mkdir(data);
   createSealFile(path);
   const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
@@ -138,7 +139,8 @@ test('a thief gets the secrets that are, or may still be, in the recovery folder
     Statement: [{ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' }],
   });
   const key: string = (await kms.call('CreateKey', { Policy })).KeyMetadata.Arn;
-  const [data, recovery] = [join(folder.path, 'one-disk'), join(folder.path, 'recovery')];
+  const data = join(folder.path, 'one-disk');
+  const recovery = join(folder.path, 'recovery');
   for (const each of [data, recovery]) await mkdir(each);
   const path = join(recovery, 'seal');
   createSealFile(path);
@@ -267,7 +269,8 @@ test('confined staff may still have a session from before the custodians', async
   const people = ['ana', 'ben'].map((name) => ({ name, roles: ['custodian'] }));
   const rules = { people, actions: { rules: { custodian: 1 } }, maxNoticeDelayDays: 0 };
   await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, { established, serial: 1, rules });
-  const [root, role] = [`${ACCOUNT}/${ACCOUNT}`, `${ACCOUNT}/AROAEXAMPLE`];
+  const root = `${ACCOUNT}/${ACCOUNT}`;
+  const role = `${ACCOUNT}/AROAEXAMPLE`;
   const staff = (sessionKeysSince: number, ...sessions: readonly Delivery[]) =>
     level('staff', {
       sources: {
@@ -303,7 +306,8 @@ test('a "No" warns that notice of an order can be delayed whenever the rules all
       rules: { ...value.rules, maxNoticeDelayDays },
     });
     const reporter = reporterOf(kms, { sources: { viewer: ACCOUNT } });
-    const [asked, explained] = [await reporter.ask(who, key), await reporter.explain(key, who)];
+    const asked = await reporter.ask(who, key);
+    const explained = await reporter.explain(key, who);
     for (const caveat of asked.caveats) assert.ok(explained.answer.includes(caveat));
     return asked.caveats.join();
   };

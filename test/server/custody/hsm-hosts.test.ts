@@ -127,7 +127,12 @@ test('an image under a recovery key changes no answer, even if the unlock code w
   });
   const withImage = (target: 'recovery-key' | 'server', since = 0): readonly KnownBackup[] => [
     {
-      ...{ id: 'repository', path: '', created: 0, completed: undefined, deleted: undefined, domainKeys: [] },
+      id: 'repository',
+      path: '',
+      created: 0,
+      completed: undefined,
+      deleted: undefined,
+      domainKeys: [],
       where: 'machine',
       remoteImages: [{ clusterId: ID, machine: 'own', target, since, hostOpens: false }],
     },
@@ -153,7 +158,8 @@ test('an image under a recovery key changes no answer, even if the unlock code w
 });
 
 test('an added machine counts as the tenant’s, unless it is the server’s, was removed, or shares its name', async () => {
-  const [id, address] = ['machine_1', '203.0.113.7'];
+  const id = 'machine_1';
+  const address = '203.0.113.7';
   const judge = async (names: readonly string[], more: readonly object[] = []) => {
     await putCluster(id, { elsewhere: id, machines: [{ id, names, added: 0 }, ...more], hsms: [hsmOn(id)] });
     const { readers, exposed } = await judged();
@@ -185,7 +191,8 @@ test('the address of a host in the settings is the server’s, and that of an ad
 
 test('a new HSM keeps the time at which its machine was first added, and conflicts with the machine’s removal', async () => {
   const { rows } = kms;
-  const [id, address] = ['machine_3', '203.0.113.8'];
+  const id = 'machine_3';
+  const address = '203.0.113.8';
   const client = { machine: address, machineId: id, options: { added: { id } } } as HostClient;
   const placeIn = (cluster: ClusterRecord) =>
     placeHsm(cluster, 'zone', cluster.elsewhere === undefined, { rows, host: new HsmHosts([client]) });
@@ -199,7 +206,8 @@ test('a new HSM keeps the time at which its machine was first added, and conflic
   await assert.rejects(rows.commit(first.change), { code: 'conflict' });
   await assert.rejects(placeIn(first.placed), /has just been removed/);
   await add(2);
-  const [second, late] = [await placeIn(first.placed), await removal()];
+  const second = await placeIn(first.placed);
+  const late = await removal();
   assert.deepEqual(second.placed.machines, [{ id, names: [address], added: 1 }]);
   await rows.commit(second.change);
   await assert.rejects(rows.commit(late), { code: 'conflict' });

@@ -61,7 +61,8 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
     );
     assert.match((await server.custody('ask', 'operator', arn)).stdout, /^Only through you\. /);
 
-    const [anchor, password] = [join(folder.path, 'ca.crt'), join(folder.path, 'password')];
+    const anchor = join(folder.path, 'ca.crt');
+    const password = join(folder.path, 'password');
     await writeFile(anchor, user.ca.certificate);
     await writeFile(password, ADMIN.password, { mode: 0o600 });
     const replaced = await server.command(

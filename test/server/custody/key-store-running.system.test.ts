@@ -98,7 +98,9 @@ test('case 5, disconnected: staff and thieves need the tenant', async () => {
 });
 
 test('a disconnected store counts as usable once it has a password, because one call connects it', async () => {
-  const [admin, password, named] = [await login(), 'another-password', { CustomKeyStoreId: store }];
+  const admin = await login();
+  const password = 'another-password';
+  const named = { CustomKeyStoreId: store };
   await admin.call('changePassword', { user: 'kmsuser', password });
   admin.close();
   await server.kms.send(new UpdateCustomKeyStoreCommand({ ...named, KeyStorePassword: password }));

@@ -115,7 +115,9 @@ test('a level is parsed from its name or its words, and Not known fails every ch
 
 /** A key that the party can use through the server. */
 const usableBy = (party: string, from: string) => ({
-  ...{ name: party, group: party, judged: { key: 'k' } },
+  name: party,
+  group: party,
+  judged: { key: 'k' },
   ...adding({ at: NOW, facts: [] }, [
     { fact: 'party', party, kind: 'other-account', owner: party },
     { fact: 'material', key: 'k', material: 'm' },

@@ -41,7 +41,8 @@ export async function startPartners() {
   const server = await startRunning(declarations(['partner', provider, 'misspelled']), () => [
     `--web-identity-issuers=${issuer.url}/honest`,
   ]);
-  const [call, s3] = [anyCaller(server), s3Caller(server)];
+  const call = anyCaller(server);
+  const s3 = s3Caller(server);
   const must = async (...request: Parameters<typeof call>) => succeeded(await call(...request));
   const { AccountId, AccessKey } = await callUnchecked<{
     AccountId: string;

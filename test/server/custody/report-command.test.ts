@@ -231,7 +231,8 @@ test('every format states and applies the assumption that the machine is off', a
     /<h1>Can they read alias\/payroll without you, once the server is stopped\?<\/h1>.*As if the server/s,
   );
 
-  const [now, off] = [await server.report(arn), await server.report(arn, '--stopped')];
+  const now = await server.report(arn);
+  const off = await server.report(arn, '--stopped');
   assert.deepEqual([now.stopped, off.stopped], [false, true]);
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
   const staff = ['--fail-if', 'staff for-now'];

@@ -18,7 +18,8 @@ import { declare, HOST, machine, reporterOf } from './collected.ts';
 const kms = await startKms();
 after(() => kms.stop());
 
-const [FIRST, RESTORED] = ['cluster-first222222', 'cluster-second22222'];
+const FIRST = 'cluster-first222222';
+const RESTORED = 'cluster-second22222';
 const declared = [
   declare('party', { party: 'hoster', kind: 'host-provider', owner: 'hoster' }),
   declare('provider', { party: 'hoster', host: HOST }),

@@ -35,7 +35,8 @@ test('if an account’s search budget is spent, access counts as possible, but o
   }
   const sources = { rows: kms.rows, now: () => 0, sessionKeysSince: () => 0, deliveries: async () => [] };
   for (const maxSteps of [1000, 5]) {
-    const [reach, key] = [await Reach.open(sources, maxSteps), keyOf(ACCOUNT, last)];
+    const reach = await Reach.open(sources, maxSteps);
+    const key = keyOf(ACCOUNT, last);
     const forwards = (await reach.originsOf([key])).get(OUTSIDER);
     const backwards = (await reach.whoCan(key)).get(`arn:aws:iam::${OUTSIDER}:root`);
     assert.ok(forwards && backwards);

@@ -23,7 +23,8 @@ async function newAccount(Name: string) {
     JSON.parse(succeeded(await anyCaller(server)(action, input, as)));
   return { id, call, key: (await call('kms:CreateKey')).KeyMetadata.Arn as string };
 }
-const [shop, guest] = [await newAccount('shop'), await newAccount('guest')];
+const shop = await newAccount('shop');
+const guest = await newAccount('guest');
 
 async function declareSetUp(options: Partial<Parameters<typeof declare>[0]>): Promise<void> {
   const config = join(server.folder, 'lockholm.yaml');

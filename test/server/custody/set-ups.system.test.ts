@@ -135,12 +135,11 @@ function declarationsOf({ laws, machine, tenantsMachine, isSelfHosted, key, back
 }
 
 async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
-  const [base, second] = [
-    await mkdtemp(join(tmpdir(), 'lockholm-')),
-    await mkdtemp(join(SECOND_DISK, 'lockholm-')),
-  ];
+  const base = await mkdtemp(join(tmpdir(), 'lockholm-'));
+  const second = await mkdtemp(join(SECOND_DISK, 'lockholm-'));
   for (const folder of [base, second]) closing.defer(() => rm(folder, { recursive: true, force: true }));
-  const [first, home] = [join(base, 'disk'), join(base, 'home')];
+  const first = join(base, 'disk');
+  const home = join(base, 'home');
   const data = join(first, 'data');
   for (const folder of [first, home]) await mkdir(folder);
   const on = (disk: string, name: string) => join(disk === 'first disk' ? first : second, name);

@@ -152,7 +152,8 @@ for (let round = 0; round < rounds(12); round++) {
   const steps = drawSteps();
   const [subject, host] =
     round % 4 === 0 ? [inEngine, HOST] : [inHsms, round % 4 === 1 ? HOST : TENANTS_HOST];
-  const [isConnected, where] = [pick([true, false]), pick(['machine', 'moved', 'bucket'] as const)];
+  const isConnected = pick([true, false]);
+  const where = pick(['machine', 'moved', 'bucket'] as const);
   const seal = pick([
     machine.seal,
     { ...machine.seal, isThere: false, inDataFolder: false, needsQuorum: true, heldSlots: ['quorum-1'] },
@@ -216,7 +217,9 @@ test('a tenant’s machine counts as rented under any law until it is declared, 
 });
 
 test('a machine that once had the keys counts as rented, unless each of its addresses is still declared', async () => {
-  const [id, earlier, present] = ['machine_1', '203.0.113.5', '203.0.113.6'];
+  const id = 'machine_1';
+  const earlier = '203.0.113.5';
+  const present = '203.0.113.6';
   const own = (host: string) => ({ ...rentedFrom('nobody'), host });
   /** The HSMs are now on a machine of the tenant's own. The former machine has no row after a removal. */
   async function us(names: readonly string[], providers: readonly object[] | 'removed') {

@@ -78,7 +78,8 @@ test('init declares like the command, and offers a seal that needs people', asyn
       --public-url https://${listen} --admin-listen 127.0.0.1:0 --recovery-folder safe`,
   );
   assert.match(printed, /After every reboot, the server serves nothing until two/);
-  const [data, config] = [join(home, 'server/data'), join(home, 'server/lockholm.yaml')];
+  const data = join(home, 'server/data');
+  const config = join(home, 'server/lockholm.yaml');
   const server = await startProcess({ data, args: ['--config', config, '--listen', listen] });
   closing.defer(async () => void (await server.stop()));
   const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject: 'way:customer-key' });

@@ -33,7 +33,8 @@ function openThread(
 }
 
 test('a question fails with the error of its source, for asynchronous and blocking calls alike', async (t) => {
-  const [unavailable, broken] = [new StoreError('unavailable', 'no database'), new TypeError('no settings')];
+  const unavailable = new StoreError('unavailable', 'no database');
+  const broken = new TypeError('no settings');
   let scan = (): Promise<readonly object[]> => Promise.reject(unavailable);
   const next = (after: string) => Promise.reject(new Error(`continued after ${after}`));
   const { all, ask } = openThread(t, (_, __, { after }) => (after ? next(after) : scan()));

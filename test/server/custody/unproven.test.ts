@@ -27,7 +27,9 @@ const importingAs = (options: CallOptions) =>
 test('a key counts as usable by the users of another key with the same material', async () => {
   const { emptyKey, importInto } = importing(() => kms);
   const spec = { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' };
-  const [key, twin, bytes] = [(await emptyKey(spec)).Arn, (await emptyKey(spec)).Arn, randomBytes(32)];
+  const key = (await emptyKey(spec)).Arn;
+  const twin = (await emptyKey(spec)).Arn;
+  const bytes = randomBytes(32);
   for (const each of [key, twin]) await importInto(each, bytes);
   const declared = (await reporterOf(kms).about(key)).subjects[0]?.facts.flatMap((fact) =>
     fact.fact === 'came' ? declare('sole', { party: 'tenant', material: fact.material }) : [],
@@ -107,7 +109,8 @@ test("a tenant's machine cannot vouch for the import of another account", async 
 });
 
 test('a restore loses the record of later reads', async () => {
-  const [earlier, backups] = [await newKey(), [backupAt(kms.clock.time, { kind: 'unknown' })]];
+  const earlier = await newKey();
+  const backups = [backupAt(kms.clock.time, { kind: 'unknown' })];
   kms.clock.time += 1000;
   assert.equal(await level(OTHER_ACCOUNT, earlier, { backups }), 'not-known');
   assert.equal(await level(OTHER_ACCOUNT, await newKey(), { backups }), 'no');
@@ -120,7 +123,8 @@ test('sessions and access keys from a gap in the journal can use later keys', as
         topic === ISSUED ? [{ holder: UNKNOWN_HOLDER, of: '', first: 0, last }] : [],
     },
   });
-  const [key, { time }] = [await newKey(), kms.clock];
+  const key = await newKey();
+  const { time } = kms.clock;
   const found = [
     await level(OTHER_ACCOUNT, key, withGap(time - DAY_MS)),
     await level(OTHER_ACCOUNT, key, withGap(time - 2 * DAY_MS)),

@@ -93,7 +93,8 @@ async function run(...command: readonly string[]): Promise<void> {
 
 async function start(t: TestContext, declare: readonly string[]) {
   const folder = await temporaryFolder();
-  const [config, data] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'data')];
+  const config = join(folder.path, 'lockholm.yaml');
+  const data = join(folder.path, 'data');
   await writeFile(config, '{}');
   const server = await startServer({ data, args: ['--config', config] });
   t.after(async () => {
@@ -145,7 +146,8 @@ test('the steps to a server on your own machine give the promised level', async 
   closing.defer(() => folder.remove());
   const store = await startLockholmStore();
   closing.defer(() => store.stop());
-  const [config, theirs] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'provider.yaml')];
+  const config = join(folder.path, 'lockholm.yaml');
+  const theirs = join(folder.path, 'provider.yaml');
   await run('custody', 'declare', ...(cases[1]?.declare ?? []), '--config', theirs);
   const provider = await startProcess({ args: ['--config', theirs] });
   closing.defer(async () => void (await provider.stop()));
@@ -174,7 +176,9 @@ test('the steps to a server on your own machine give the promised level', async 
   closing.defer(async () => void (await own.stop()));
 
   const s3 = new S3({
-    ...{ endpoint: own.endpoint, region: 'us-east-1', forcePathStyle: true },
+    endpoint: own.endpoint,
+    region: 'us-east-1',
+    forcePathStyle: true,
     credentials: readCredentials(own.credentialsFile),
     requestHandler: { httpsAgent: new Agent({ ca: await readFile(authorityPath(own.data)) }) },
   });

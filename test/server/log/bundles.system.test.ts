@@ -42,8 +42,14 @@ const all = Buffer.concat(Array.from({ length: SIZE }, (_, n) => hash('sha256', 
 const edge = TreeEdge.blank(vector.first);
 edge.append(all.subarray(vector.first * 32));
 const record = {
-  ...{ origin: 'origin', prefix: 'm', first: vector.first, size: SIZE, root: edge.root.toString('base64') },
-  ...{ digested: SIZE, chains: {}, earlier: [] },
+  origin: 'origin',
+  prefix: 'm',
+  first: vector.first,
+  size: SIZE,
+  root: edge.root.toString('base64'),
+  digested: SIZE,
+  chains: {},
+  earlier: [],
 };
 
 async function openTiles(database: Store, store: BundleStore) {
@@ -57,7 +63,10 @@ async function openTiles(database: Store, store: BundleStore) {
   }
   const tiles = new Tiles({ rows, store, leaves: { read }, log: { info: note, warn: note, error: note } });
   return {
-    ...{ rows, tiles, journal, logged },
+    rows,
+    tiles,
+    journal,
+    logged,
     /** Stores all tiles as rows, as commit 3af76ff0 did, with some of an abandoned tree on each side. */
     async fill() {
       await rows.commit(treeTable.insert(TREE_ROW, record));

@@ -38,15 +38,17 @@ describe('a database has lost', () => {
   } as unknown as LogSnapshot;
   const stored: StoredHistory = { log: 'log', gaps: [], pendingGap: null, journal, lacks: async () => false };
   const seen: History = {
-    ...{ log: 'log', earlier: ['ended'], gaps: 0, time: DAY_MS, commit: {} as History['commit'] },
+    log: 'log',
+    earlier: ['ended'],
+    gaps: 0,
+    time: DAY_MS,
+    commit: {} as History['commit'],
     logged: { size: 7, event: 'call' },
     answered: { writer: 'known', batches: 3 },
     decided: { from: 5, event: 'decision' },
   };
-  const [lostDecision, lostEntry] = [
-    { decided: { from: 5, event: 'lost' } },
-    { logged: { size: 7, event: 'lost' } },
-  ];
+  const lostDecision = { decided: { from: 5, event: 'lost' } };
+  const lostEntry = { logged: { size: 7, event: 'lost' } };
   const gap = { number: 1, from: 0, to: DAY_MS, isRolledForward: false };
   const cases: readonly (readonly [Loss, string, Partial<History>, Partial<StoredHistory>?])[] = [
     ['nothing', 'it has all that the node saw', {}],
@@ -73,9 +75,14 @@ describe('a database has lost', () => {
 it('a change is decided once the repository and the database have it, and is awaited only until then', async (t) => {
   const data = await temporaryFolder(t);
   const rowLog: { lastDecision?: Decision } = {};
-  const [backedUp, position] = [t.mock.fn(async () => undefined), t.mock.fn(async () => '1')];
+  const backedUp = t.mock.fn(async () => undefined);
+  const position = t.mock.fn(async () => '1');
   const history = await NodeHistory.begin({
-    ...{ file: new HistoryFile(data), rows: await emptyRows(t), rowLog, backedUp, clock: { now: () => 0 } },
+    file: new HistoryFile(data),
+    rows: await emptyRows(t),
+    rowLog,
+    backedUp,
+    clock: { now: () => 0 },
     postgres: { gate: { seen: { id: 'database' } }, position },
     journal: { size: 0, answered: { writer: 'new', batches: 0 }, read: () => [] },
     liveNodes: () => [],

@@ -26,7 +26,8 @@ import { overwriteRow } from '../../support/rows.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../platform/database/temporary.ts';
 
-const [OWN, OTHER] = ['111122223333', '444455556666'];
+const OWN = '111122223333';
+const OTHER = '444455556666';
 
 async function rowsWith(
   t: TestContext,
@@ -176,7 +177,8 @@ test('ReadTiles ends at a damaged tile, but an outage does not make one look mis
 });
 
 test('ReadJournal needs the token, and a page ends at its range or after 4 MiB', async (t) => {
-  const [envelope, body] = [Buffer.from('{}'), Buffer.alloc(256 * 1024)];
+  const envelope = Buffer.from('{}');
+  const body = Buffer.alloc(256 * 1024);
   const entries = Array.from({ length: 20 }, (_, index) => ({ index, envelope, body }));
   const journal = { first: 0, size: 20, catchUp() {}, read: (from: number) => entries.slice(from) };
   const operations = [readJournal(journal as never, 'token', t.signal)];

@@ -41,7 +41,8 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
     tree(more: Partial<TreeParts> = {}) {
       const { parts, rows, journal } = site.node;
       const leaves = new Leaves(journal);
-      const [witnesses, report] = [() => [], assert.ifError];
+      const witnesses = () => [];
+      const report = assert.ifError;
       const tiles = new Tiles({ rows, store: bundlesInFolder(data), leaves, log: site.log });
       const own = {
         ...parts,

@@ -78,7 +78,8 @@ test('calls that wait for a slow witness share the next checkpoint', async (t) =
 });
 
 async function setUpWitnessed(t: TestContext) {
-  const [site, witness] = [await setUp(t), await startCarelessWitness()];
+  const site = await setUp(t);
+  const witness = await startCarelessWitness();
   t.after(witness.stop);
   const start = (more: Partial<TreeParts> = {}) => site.tree({ witnesses: () => [witness], ...more });
   await start().publish(0);
@@ -117,7 +118,8 @@ test('a report names no checkpoint while none can be signed, also on a node that
   const call: typeof engines.engine.call = (...args) =>
     isDown ? Promise.reject(new Error('a detail for the operator')) : engines.engine.call(...args);
   const engine = { call } as TreeParts['engine'];
-  const [idle, failed] = [start({ engine, intervalMs: 0 }), start({ engine })];
+  const idle = start({ engine, intervalMs: 0 });
+  const failed = start({ engine });
   for (const tree of [idle, failed]) await tree.publish(0);
   isDown = true;
   await assert.rejects(failed.publish(0), /a detail for the operator/);
@@ -140,7 +142,8 @@ test('a report names no checkpoint while none can be signed, also on a node that
 
 test('the status doubts cosignatures until a node has asked again, which the leader does at its start', async (t) => {
   const { site, start } = await setUpWitnessed(t);
-  const [follower, leader] = [start({ historyFile: new HistoryFile(folder.path) }), start()];
+  const follower = start({ historyFile: new HistoryFile(folder.path) });
+  const leader = start();
   assert.match((await follower.status()).doubt ?? '', /not been asked since this start/);
   const { checkpoint = assert.fail(), doubt } = await follower.status();
   assert.match(

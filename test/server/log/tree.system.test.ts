@@ -31,7 +31,8 @@ const OTHER = '444455556666';
 /** Checks the chain of an account's digests as a tenant would. Returns the number of entries that each covers. */
 async function checkDigests(entries: AsyncIterable<JournalEntry>, account: string): Promise<number[]> {
   const own = (await Array.fromAsync(entries)).filter((entry) => entryAccount(entry) === account);
-  let [from, previous] = [0, ''];
+  let from = 0;
+  let previous = '';
   return own.filter(isDigest).map((entry) => {
     const { start = Number.NaN, journal, ...digest } = parseDigest(entry);
     const { to } = digest;
@@ -46,7 +47,8 @@ async function checkDigests(entries: AsyncIterable<JournalEntry>, account: strin
 
 test('digests cover each entry once, also if two nodes publish at once, and an idle server writes nothing', async (t) => {
   const site = await setUp(t);
-  const [a, b] = [site.tree(), site.tree({ historyFile: new HistoryFile(folder.path) })];
+  const a = site.tree();
+  const b = site.tree({ historyFile: new HistoryFile(folder.path) });
   const { journal, store } = site.node;
   await Promise.all([site.write(600), site.write(3, OTHER), site.write(1, ACCOUNT, 'CounterSessionClosed')]);
   await Promise.all([a.publish(0), b.publish(0)]);
@@ -274,7 +276,8 @@ test('verify refuses real leaves that are said to be blank', async (t) => {
 });
 
 test('the engine signs only checkpoints and known statements', async () => {
-  const [refused, root] = [{ code: 'refused' }, Buffer.alloc(32)];
+  const refused = { code: 'refused' };
+  const root = Buffer.alloc(32);
   await assert.rejects(engines.engine.call('signCheckpoint', { origin: 'other', size: 1, root }), refused);
   await assert.rejects(engines.engine.call('signStatement', { purpose: 'other', digest: root }), refused);
 });

@@ -44,13 +44,16 @@ async function setUp(t: TestContext) {
     withCommit(store, ({ event: _, ...change }) => store.commit(change)),
     authenticator,
   );
-  const [data, leaves, log] = [
-    await temporaryFolder(t),
-    new Leaves(journal),
-    { info() {}, warn() {}, error() {} },
-  ];
+  const data = await temporaryFolder(t);
+  const leaves = new Leaves(journal);
+  const log = { info() {}, warn() {}, error() {} };
   const parts = {
-    ...{ rows, treeRows: rows, leaves, clock, region: HOME_REGION, encodeEvent: createEncoder(NODE) },
+    rows,
+    treeRows: rows,
+    leaves,
+    clock,
+    region: HOME_REGION,
+    encodeEvent: createEncoder(NODE),
     journal: Object.assign(journal, {
       async append({ copies = [], ...first }: EncodedEvent) {
         for (const each of [first, ...copies]) entries.push({ ...each, index: entries.length });
@@ -84,7 +87,8 @@ it('the status of a new server creates no ids, and its first tree no event', asy
 it('nothing is written for work that is already done', async (t) => {
   const { tree, parts, current, rows, historyFile } = await published(t);
   await tree.publish(0);
-  const [commit, update] = [t.mock.method(rows, 'commit'), t.mock.method(historyFile, 'update')];
+  const commit = t.mock.method(rows, 'commit');
+  const update = t.mock.method(historyFile, 'update');
   await beginTree(parts);
   assert.equal(await extendTree(parts, current, 2, true), 2);
   await tree.publish(0);
@@ -181,7 +185,8 @@ it('an action waits for a checkpoint only if its rules ask for cosignatures', as
 it('a new leader asks the witnesses and checks a bundle at once', { timeout: 30_000 }, async (t) => {
   const { parts, tiles } = await setUp(t);
   const start = () => new ServerTree({ ...parts, witnesses: () => [witness] });
-  const [asked, checked] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const asked = Promise.withResolvers<void>();
+  const checked = Promise.withResolvers<void>();
   const request = t.mock.method(globalThis, 'fetch', outage);
   await start().publish(0);
   request.mock.mockImplementation(() => outage().finally(asked.resolve));
@@ -228,7 +233,8 @@ describe('tiles', () => {
 });
 
 describe('a bundle in a folder', () => {
-  const [bytes, name] = [Buffer.from('tiles'), hash('sha256', 'tiles')];
+  const bytes = Buffer.from('tiles');
+  const name = hash('sha256', 'tiles');
 
   it('survives a power cut, even if it is the first', async (t) => {
     const { folder, cutPower } = await createVolatileFolder(t);

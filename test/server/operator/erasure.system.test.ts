@@ -36,7 +36,8 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
   const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
   const problemAfterRestart = () =>
     createEraser({ erase: assert.fail }, erasureFailedPath(server.data), () => undefined).problem();
-  const [first, second] = [await importKey(), await importKey()];
+  const first = await importKey();
+  const second = await importKey();
   {
     using reader = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
     reader.exec('BEGIN; SELECT count(*) FROM sqlite_schema');

@@ -52,7 +52,8 @@ after(async () => {
 /** Creates receipts of real HSMs: wrapped by RSA, wrapped by AES, for an imported key, and for a deletion. */
 async function makeReceipts() {
   const alice = await cluster.login(await cluster.active());
-  const [data, wrap] = [keyUsages.indexOf('data'), keyUsages.indexOf('wrap')];
+  const data = keyUsages.indexOf('data');
+  const wrap = keyUsages.indexOf('wrap');
   const key = { label: 'k', usage: data, extractable: true };
   const { handle } = (await alice.call('generateKey', key)).key;
   const aes = (await alice.call('generateKey', { ...key, usage: wrap })).key.handle;
@@ -120,7 +121,8 @@ test('a receipt not signed by an HSM of a known cluster is refused', async () =>
 test('a receipt under a forged cluster key is refused, even if the CA certified that key', async () => {
   const { statement } = decodeReceipt(made.wrapped);
   const place = JSON.parse(statement) as { clusterId: string; hsmId: string };
-  const [clusterKey, key] = [newKey(), newKey()];
+  const clusterKey = newKey();
+  const key = newKey();
   const clusterCertificate = cluster.ca.sign(signingRequest(clusterKey, place.clusterId));
   const forged = canonicalJson({ ...JSON.parse(statement), wrapped: sha256(Buffer.from('chosen')) });
   const receipt = encodeReceipt({

@@ -25,7 +25,8 @@ const steal = (): DomainState => openDomainState(rootKey, lone.node.domain.inFor
 /** Computes a root session from the copy, and returns a function that sends a request with it. */
 function forge({ sessionKeys: [stolen] }: DomainState, changed: object = {}) {
   assert.ok(stolen);
-  const [accessKeyId, time] = ['ASIAAAAAAAAAAAAAAAAA', Date.now()];
+  const accessKeyId = 'ASIAAAAAAAAAAAAAAAAA';
+  const time = Date.now();
   const issued = Math.floor(time / 1000);
   const who = { accessKeyId, type: 'Root', account: ACCOUNT, source: '' } as const;
   const token = encodeSession({ ...who, key: stolen.id, issued, expires: issued + 3600, ...changed });

@@ -44,7 +44,8 @@ const files = (): readonly string[] =>
 /** Returns a key, and functions that import and delete its material. */
 async function importedKey() {
   const KeyId = await newKey({ Origin: 'EXTERNAL' });
-  const [material, algorithm] = [randomBytes(32), 'RSAES_OAEP_SHA_256' as const];
+  const material = randomBytes(32);
+  const algorithm = 'RSAES_OAEP_SHA_256' as const;
   const load = async () => {
     const wanted = { KeyId, WrappingAlgorithm: algorithm, WrappingKeySpec: 'RSA_2048' };
     const { PublicKey, ImportToken } = await call('kms:GetParametersForImport', wanted);
@@ -158,7 +159,8 @@ test('an item that was replaced or deleted after the order was opened yields a s
 });
 
 test('destroyed material, SSE-C and keys yield statements, even if the material comes back', async () => {
-  const [before, later] = [await importedKey(), await importedKey()];
+  const before = await importedKey();
+  const later = await importedKey();
   await s3('PUT', '/mail/no/before', { body: 'x', headers: underKey(before.KeyId) });
   await s3('PUT', '/mail/no/later', { body: 'x', headers: underKey(later.KeyId) });
   const rule =

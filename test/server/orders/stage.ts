@@ -32,7 +32,8 @@ export const underKey = (key: string) => ({
 
 export async function openStage() {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-orders-'));
-  const [data, identity] = [join(folder, 'data'), join(folder, 'court.key')];
+  const data = join(folder, 'data');
+  const identity = join(folder, 'court.key');
   execFileSync('age-keygen', ['-o', identity], { stdio: 'ignore' });
   const Recipient = execFileSync('age-keygen', ['-y', identity]).toString().trim();
   const args = ['--s3-customer-keys', 'http', '--admin-listen', '127.0.0.1:0'];
@@ -79,8 +80,14 @@ export async function openStage() {
       (await call('kms:CreateKey', input, options)).KeyMetadata.Arn,
     open: (Scope: readonly string[], more = {}) =>
       callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
-        ...{ AccountId: FIRST_ACCOUNT, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-        ...{ DocumentHash: '0'.repeat(64), Recipient, Scope, ...more },
+        AccountId: FIRST_ACCOUNT,
+        Authority: 'Example Court',
+        Law: 'US',
+        Basis: 'a warrant',
+        DocumentHash: '0'.repeat(64),
+        Recipient,
+        Scope,
+        ...more,
       }),
     results: async (order: object) =>
       (await callUnchecked<{ Items: ItemDescription[] }>(data, 'ListOrderItems', order)).Items.map(

@@ -168,7 +168,8 @@ test('an item that was approved as withheld is not read, although its key has co
 
 test('an item that was damaged or deleted after the approval yields a statement', async () => {
   const { approve, note } = await openDesk();
-  const [damaged, deleted] = [await approve(), await approve()];
+  const damaged = await approve();
+  const deleted = await approve();
   note.read = async function* () {
     yield Buffer.from('t');
     throw new ItemDamaged();

@@ -146,7 +146,9 @@ test('attached volumes, snapshots and uploads outlast a rotation, and what the e
       .then(Boolean),
   );
   const imported = await site.call('kms:ImportKeyMaterial', {
-    ...{ KeyId: external, ImportToken, EncryptedKeyMaterial: Buffer.alloc(256).toBase64() },
+    KeyId: external,
+    ImportToken,
+    EncryptedKeyMaterial: Buffer.alloc(256).toBase64(),
     ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE',
   });
   assert.match(imported.text, /InvalidImportTokenException/);

@@ -107,7 +107,8 @@ test('a revocation of sessions fails if other nodes may not learn of it, but a r
 });
 
 test('the loser of two rotations adopts the state of the winner, and retires no key', async () => {
-  const [{ domain: winner }, { domain: loser }] = [await start(), await start()];
+  const { domain: winner } = await start();
+  const { domain: loser } = await start();
   const { currentKey } = loser.inForce;
   await winner.rotate();
   await assert.rejects(loser.rotate(), { code: 'conflict' });

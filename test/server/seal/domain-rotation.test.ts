@@ -79,7 +79,8 @@ describe('the rotation of the domain key', () => {
     let calls = 0;
     const load = async (first: number) => {
       for (let i = first; !stopped; i = (i + 1) % 20) {
-        const [key, ciphertext] = [keys[i], ciphertexts[i]];
+        const key = keys[i];
+        const ciphertext = ciphertexts[i];
         assert.ok(key && ciphertext);
         assert.equal(await decrypt(node, key, ciphertext), key.id);
         await encrypt(node, key, 'more');

@@ -52,7 +52,8 @@ async function startSealed(
   settings = '{}',
 ) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-seal-'));
-  const [data, config] = [join(folder, 'data'), join(folder, 'lockholm.yaml')];
+  const data = join(folder, 'data');
+  const config = join(folder, 'lockholm.yaml');
   const PATH = [join(root, 'test/.cache/venv/bin'), process.env.PATH].join(delimiter);
   const env = { ...programEnvironment, PATH, ...variables };
   const configure = (text: string) => writeFileSync(config, text);

@@ -65,7 +65,8 @@ test('a custodian’s key does not decrypt anything but a share for a server', a
 });
 
 test('settings that others can write do not run a program', async () => {
-  const [config, ran] = [join(folder, 'lockholm.yaml'), join(folder, 'ran')];
+  const config = join(folder, 'lockholm.yaml');
+  const ran = join(folder, 'ran');
   writeFileSync(config, `seal-command: touch ${ran}; exit 1`);
   chmodSync(config, 0o664);
   const { stderr } = await lockholm(['serve', '--data', join(folder, 'own'), '--config', config]);
@@ -74,7 +75,8 @@ test('settings that others can write do not run a program', async () => {
 });
 
 test('custodians unseal through the proxy of the staff, which can do nothing else meanwhile', async (t) => {
-  const [data, staff] = [join(folder, 'data'), join(folder, 'staff')];
+  const data = join(folder, 'data');
+  const staff = join(folder, 'staff');
   const first = await startServer({ data });
   t.after(() => first.stop());
   mkdirSync(staff, 0o755);

@@ -282,7 +282,8 @@ test(
   'a restore has every row and file, and refuses every operation until the account is resumed',
   needsOneServer('restores a data folder'),
   async (t) => {
-    const [backup, data] = [join(folder, 'backup'), join(folder, 'restored')];
+    const backup = join(folder, 'backup');
+    const data = join(folder, 'restored');
     for (const args of [
       ['create', backup, '--data', server.data],
       ['restore', backup, '--data', data],

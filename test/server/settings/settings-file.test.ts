@@ -7,7 +7,8 @@ import { temporaryFolder } from '../operator/node.ts';
 const FILE = 'lockholm.yaml';
 
 test('another user’s ./lockholm.yaml is read only if it is named', async (t) => {
-  const [folder, before] = [await temporaryFolder(), process.cwd()];
+  const folder = await temporaryFolder();
+  const before = process.cwd();
   t.after(() => {
     process.chdir(before);
     return folder.remove();

@@ -13,7 +13,8 @@ test('a file that only root can read is a problem', {
 }, async () => {
   // Another user may be unable to enter the folder in TMPDIR.
   using folder = mkdtempDisposableSync('/tmp/lockholm-check-');
-  const [data, key] = [join(folder.path, 'data'), join(folder.path, 'key')];
+  const data = join(folder.path, 'data');
+  const key = join(folder.path, 'key');
   chmodSync(folder.path, 0o755);
   mkdirSync(data);
   chownSync(data, NOBODY, NOBODY);

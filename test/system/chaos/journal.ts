@@ -136,7 +136,8 @@ function apply({ envelope: { name, resources }, body }: Event, { keys, aliases }
   const arn = resources.find((resource) => resource.includes(':key/')) ?? '';
   const tags = tagsOf(parameters);
   if (name === 'CreateKey') {
-    const [description, policy] = [text('description'), text('policy')];
+    const description = text('description');
+    const policy = text('policy');
     keys.set(arn, { state: 'Enabled', description, policy, rotations: 0, tags: new Map(tags) });
   }
   if (name === 'CreateAlias' || name === 'UpdateAlias') aliases.set(text('aliasName'), text('targetKeyId'));

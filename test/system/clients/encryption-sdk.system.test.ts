@@ -84,7 +84,9 @@ test('the Encryption SDK for JavaScript works throughout the life cycle of a key
 });
 
 test('a message under two keys decrypts with either, but not with a third', async () => {
-  const [one, two, three] = [await createKey(), await createKey(), await createKey()];
+  const one = await createKey();
+  const two = await createKey();
+  const three = await createKey();
   const { result } = await encrypt(keyring(one, two), plaintext, { encryptionContext });
   await opens(result, one);
   await opens(result, two);

@@ -8,7 +8,8 @@ import { startServer } from '../../support/server.ts';
 
 const server = await startServer();
 after(() => server.stop());
-const [call, s3] = [anyCaller(server), s3Caller(server)];
+const call = anyCaller(server);
+const s3 = s3Caller(server);
 const iam = async (name: string, input = {}) => succeeded(await call(`iam:${name}`, input));
 const refusal = async (name: string, input: object) => (await call(`iam:${name}`, input)).code;
 const ACCOUNT = '000000000000';

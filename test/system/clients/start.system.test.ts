@@ -9,7 +9,8 @@ import { until } from '../../server/backup/site.ts';
 test('servers have their own ports and data, and can be reset and stopped', async (t) => {
   const [first, second] = await Promise.all([start(), start()]);
   t.after(() => Promise.all([first.stop(), second.stop()]));
-  const [one, other] = [new KMSClient(first), new KMSClient(second)];
+  const one = new KMSClient(first);
+  const other = new KMSClient(second);
   const countKeys = async (kms: KMSClient) => (await kms.send(new ListKeysCommand())).Keys?.length;
   await one.send(new CreateKeyCommand());
   assert.deepEqual([await countKeys(one), await countKeys(other)], [1, 0]);

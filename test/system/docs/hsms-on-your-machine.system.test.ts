@@ -23,7 +23,9 @@ import { root } from '../clients/environment.ts';
 await requirePrograms('python-clients', 'bash');
 const folder = await temporaryFolder();
 const path = (name: string) => join(folder.path, name);
-const [data, listen, hostAddress] = [path('server'), await freeAddress(), await freeAddress()];
+const data = path('server');
+const listen = await freeAddress();
+const hostAddress = await freeAddress();
 const allow = (networks: string) =>
   writeFile(path('server.yaml'), `tls: auto\nhsm-allow-list: [${networks}]\n`);
 const start = () => startServer({ data, listen, args: ['--config', path('server.yaml')], isUnready: true });

@@ -30,12 +30,10 @@ import { root } from '../clients/environment.ts';
 await requirePrograms('tar', 'sha256sum', 'ssh-keygen');
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));
-const [release, tools, newNode, noNode] = [
-  join(work, 'release'),
-  join(work, 'tools'),
-  join(work, 'new-node'),
-  join(work, 'no-node'),
-];
+const release = join(work, 'release');
+const tools = join(work, 'tools');
+const newNode = join(work, 'new-node');
+const noNode = join(work, 'no-node');
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks('docs/try/install.md').map(
   (block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),

@@ -35,7 +35,8 @@ const kmsOf = (endpoint: string, credentials: Awaited<ReturnType<typeof createRo
   new KMS({ endpoint, credentials, region: 'us-east-1', maxAttempts: 1 });
 
 test('a database is restored, and one that was put back is held until it is kept', async (t) => {
-  const [seal, repository] = [join(cwd, 'seal'), join(cwd, 'repository')];
+  const seal = join(cwd, 'seal');
+  const repository = join(cwd, 'repository');
   await initRepository(repository, 'repo');
   const start = async (...args: readonly string[]) => {
     const server = await startProcess({ args: ['--seal', seal, '--backup', repository, ...args] });

@@ -138,7 +138,9 @@ test('OpenSSL, ssh-keygen and nginx use keys that were generated in the HSMs', (
 });
 
 test('pkcs11-tool signs and encrypts files of any length, and stores a certificate', async () => {
-  const [message, secret, iv] = [randomBytes(100_000), randomBytes(32), randomBytes(16)];
+  const message = randomBytes(100_000);
+  const secret = randomBytes(32);
+  const iv = randomBytes(16);
   files.write('message', message);
   files.write('secret', secret);
   files.write('web.der', new X509Certificate(read('web.crt')).raw);

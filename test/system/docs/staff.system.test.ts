@@ -19,7 +19,8 @@ import { root } from '../clients/environment.ts';
 
 await requirePrograms('systemd-socket-activate', 'ssh-keygen');
 
-const [NOBODY, STAFF_GROUP] = [65534, 64123];
+const NOBODY = 65534;
+const STAFF_GROUP = 64123;
 const units = ['socket', 'service'].map((kind) => join(root, 'packaging', `lockholm-staff.${kind}`));
 const server = await startRunning();
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-staff-'));

@@ -76,10 +76,12 @@ test('a second server runs the printed aws commands, each group in a new shell',
   const keyIn = (text: string): string => /arn:aws:kms:[\w:/-]+/.exec(text)?.[0] ?? '';
 
   const created = await atHome('xks create aws');
-  const [homeKey, KeyId] = [keyIn(created), keyIn(await atProvider(created))];
+  const homeKey = keyIn(created);
+  const KeyId = keyIn(await atProvider(created));
   assert.match(await atProvider(await atHome('xks add-key aws payroll')), /"Id": "payroll"/);
 
-  const [homeKms, providerKms] = [kmsClient(home), kmsClient(provider)];
+  const homeKms = kmsClient(home);
+  const providerKms = kmsClient(provider);
   const encrypt = () => providerKms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('a') }));
   await encrypt();
   const name = { KeyId: homeKey, PolicyName: 'default' };

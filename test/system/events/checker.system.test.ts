@@ -13,7 +13,9 @@ import { startProcess } from '../../support/server.ts';
 test('the checker finds what is lost when a data folder is put back', async () => {
   await using started = new AsyncDisposableStack();
   const { path } = started.adopt(await temporaryFolder(), (folder) => folder.remove());
-  const [data, copy, listen] = [join(path, 'data'), join(path, 'copy'), await freeAddress()];
+  const data = join(path, 'data');
+  const copy = join(path, 'copy');
+  const listen = await freeAddress();
   let server = await startProcess({ data, listen });
   started.defer(async () => void (await server.stop()));
   const whileStopped = async (work: () => Promise<void>) => {

@@ -30,7 +30,9 @@ export type Machine = Awaited<ReturnType<typeof startMachine>>;
 export async function startMachine(started: AsyncDisposableStack) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-machine-'));
   started.defer(() => rmSync(folder, { recursive: true }));
-  const [image, disk, repository] = [join(folder, 'image'), join(folder, 'disk'), join(folder, 'repository')];
+  const image = join(folder, 'image');
+  const disk = join(folder, 'disk');
+  const repository = join(folder, 'repository');
   mkdirSync(disk);
   writeFileSync(image, '');
   truncateSync(image, 8 * 1024 ** 3);

@@ -87,9 +87,11 @@ export const cutPower = underLoad<Machine>(async ({ node, cutPower }, load) => {
   succeeded(await s3Caller(node.server)('PUT', bucket));
   const volume = await attachVolume(node.server);
   using disk = await connect(node.server, volume);
-  const [objects, sectors] = [new Map<string, string>(), new Map<number, Buffer>()];
+  const objects = new Map<string, string>();
+  const sectors = new Map<number, Buffer>();
   async function putObject(): Promise<void> {
-    const [path, body] = [`${bucket}/${objects.size}`, randomBytes(300_000).toString('hex')];
+    const path = `${bucket}/${objects.size}`;
+    const body = randomBytes(300_000).toString('hex');
     const reply = await s3Caller(node.server)('PUT', path, { body });
     succeeded(reply);
     load.calls.add(`PutObject ${reply.headers['x-amz-request-id']}`);
@@ -97,7 +99,8 @@ export const cutPower = underLoad<Machine>(async ({ node, cutPower }, load) => {
   }
   // The sectors are spread out, so that some writes allocate a block and some change one.
   async function writeSector(): Promise<void> {
-    const [offset, bytes] = [8 * SECTOR * sectors.size, randomBytes(SECTOR)];
+    const offset = 8 * SECTOR * sectors.size;
+    const bytes = randomBytes(SECTOR);
     await disk.write(offset, bytes);
     sectors.set(offset, bytes);
   }

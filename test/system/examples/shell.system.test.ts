@@ -43,7 +43,8 @@ test('the format is what examples/formats.md says', async () => {
   assert.equal(keys.length, 96);
   const { magic, size } = readHeader(file);
   assert.equal(magic, 'LKSHELL1');
-  const [body, mac] = [file.subarray(0, -32), file.subarray(-32)];
+  const body = file.subarray(0, -32);
+  const mac = file.subarray(-32);
   assert.deepEqual(createHmac('sha256', keys.subarray(32)).update(body).digest(), mac);
   assert.equal(body.subarray(size, size + 8).toString('latin1'), 'Salted__');
   const salt = body.subarray(size + 8, size + 16);

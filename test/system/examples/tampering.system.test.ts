@@ -78,7 +78,8 @@ for (const program of [pythonProgram, typescriptProgram]) {
     const at = file.length - length - 3 * TAG;
     const size = CHUNK + TAG;
     const head = file.subarray(0, at);
-    const [first, second] = [file.subarray(at, at + size), file.subarray(at + size, at + 2 * size)];
+    const first = file.subarray(at, at + size);
+    const second = file.subarray(at + size, at + 2 * size);
     const last = file.subarray(at + 2 * size);
     for (const parts of [
       [head, second, first, last],

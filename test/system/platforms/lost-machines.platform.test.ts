@@ -13,7 +13,8 @@ await requireMachines();
 const network = await createNetwork();
 after(() => network[Symbol.asyncDispose]());
 const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/lost-machines.md'), 'utf8');
-const [single, nodes] = [new SingleServer(network), new Nodes(network)];
+const single = new SingleServer(network);
+const nodes = new Nodes(network);
 
 /** Runs the section's next block of commands on each of the machines, and returns what it printed on the last. */
 type Follow = (...machines: readonly Machine[]) => Promise<string>;

@@ -88,7 +88,9 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
   started.defer(() => store.stop());
   let primary = first;
 
-  const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await reservePorts()];
+  const seal = join(folder, 'seal');
+  const objects = store.newPrefix();
+  const port = await reservePorts();
   createSealFile(seal);
   const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
   if (hasRepository) {

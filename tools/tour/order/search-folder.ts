@@ -32,7 +32,8 @@ export function searchFolder(
     },
   ];
   return filesIn(folder).flatMap((path) => {
-    const [content, file] = [readFileSync(path), relative(folder, path)];
+    const content = readFileSync(path);
+    const file = relative(folder, path);
     return needles.flatMap(({ name, bytes, home }) =>
       file !== home && content.includes(bytes) ? `${name}, in ${file}` : [],
     );

@@ -26,7 +26,8 @@ export function expectedOf(report: SubjectReport, at: string): Expected {
   const actor = actorsOf(judged).find(({ id }) => id === TOUR);
   if (actor === undefined) throw new Error('the tour is not an actor in its own report');
   const verdicts = verdictsOf(judged);
-  const [material, use] = [verdicts(actor, 'M').now, verdicts(actor, 'U').now];
+  const material = verdicts(actor, 'M').now;
+  const use = verdicts(actor, 'U').now;
   return {
     material: material.answer === 'alone',
     use: use.answer === 'alone',

@@ -63,7 +63,8 @@ export class TrustMaterial<T> {
 
   /** Reads the source now. A rejected version is checked again, because a certificate that is not valid yet becomes valid. */
   refresh(): void {
-    const [inUse, rejection] = [this.#inUse, this.rejection];
+    const inUse = this.#inUse;
+    const rejection = this.rejection;
     try {
       this.#adopt(this.#source.read());
       this.rejection = undefined;

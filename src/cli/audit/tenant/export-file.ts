@@ -8,7 +8,8 @@ import { EVIDENCE_FORMAT, type Evidence } from '../../../verify/tenant/evidence.
 const LINE_MAX = 1024 * 1024;
 
 export async function* readEvidence(path: string): Evidence {
-  let [rest, number] = ['', 0];
+  let rest = '';
+  let number = 0;
   const malformed = (problem: string) =>
     new TlogError('malformed', `line ${number + 1} of ${path} ${problem}`);
   const parse = (line: string): unknown => {

@@ -127,7 +127,8 @@ function warn({ rowsAccepted, logAccepted }: Verified): void {
 }
 
 function headline({ saved, since, until, incomplete, restored, logAccepted }: Verified): string {
-  const [log, times] = [`The log of account ${saved.account}`, `from ${since} up to ${until}`];
+  const log = `The log of account ${saved.account}`;
+  const times = `from ${since} up to ${until}`;
   if (incomplete.length > 0)
     return `${log} shows nothing wrong ${times}, but not all of it could be checked.`;
   return `${log} is complete ${times}${restored || logAccepted ? ', except for what may have been lost when a new log began' : ''}.`;

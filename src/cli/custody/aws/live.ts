@@ -13,7 +13,8 @@ export async function examineLive(
 ): Promise<{ recording: Recording; surveys: readonly AccountSurvey[] }> {
   const connections = await signInToAll(options);
   const progress = progressLine();
-  let [sent, answered] = [0, 0];
+  let sent = 0;
+  let answered = 0;
   const send: SendToAws = async (request) => {
     sent++;
     try {

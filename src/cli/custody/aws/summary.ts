@@ -19,7 +19,8 @@ import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 const MOST_LINES = 30;
 /** The width of the table without its last column. */
 const FIRST_COLUMNS = 56;
-const [NARROWEST, WIDEST] = [80, 120];
+const NARROWEST = 80;
+const WIDEST = 120;
 
 /** `page` is the file to which the whole report was written. */
 export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {

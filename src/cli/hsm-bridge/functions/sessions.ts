@@ -19,7 +19,8 @@ const CKS = {
 function parsePin(pin: Buffer): Credentials {
   const text = pin.toString('latin1');
   const colon = text.indexOf(':');
-  const [user, password] = [text.slice(0, Math.max(0, colon)), text.slice(colon + 1)];
+  const user = text.slice(0, Math.max(0, colon));
+  const password = text.slice(colon + 1);
   if (USER_NAME.test(user) && PASSWORD.test(password)) return { user, password };
   throw new CallError('CKR_PIN_INCORRECT', 'the PIN must be USER:PASSWORD of a crypto user');
 }

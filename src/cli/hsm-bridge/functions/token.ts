@@ -12,7 +12,8 @@ const HANDSHAKE = 'PRIVATE-GNOME-KEYRING-PKCS11-PROTOCOL-V-1';
 const MANUFACTURER = 'Lockholm';
 const VERSION = [1, 0] as const;
 /** A PIN is a user name of 1 to 31 characters, a colon, and a password of 7 to 32. */
-const [MIN_PIN, MAX_PIN] = [9, 64];
+const MIN_PIN = 9;
+const MAX_PIN = 64;
 const TOKEN_FLAGS = CKF.RNG | CKF.LOGIN_REQUIRED | CKF.USER_PIN_INITIALIZED | CKF.TOKEN_INITIALIZED;
 
 export function requireSlot(slot: number): void {

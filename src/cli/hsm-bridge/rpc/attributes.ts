@@ -74,7 +74,8 @@ export interface Wanted {
 
 const readWanted = (reader: Reader, canNest: boolean): readonly Wanted[] =>
   readList(reader, () => {
-    const [type, capacity] = [reader.u32(), reader.u32()];
+    const type = reader.u32();
+    const capacity = reader.u32();
     const hasNested = canNest && capacity > 0 && kindOf(type) === 'template';
     return { type, capacity, nested: hasNested ? readWanted(reader, false) : [] };
   });

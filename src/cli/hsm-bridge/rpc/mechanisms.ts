@@ -49,7 +49,9 @@ const readers: Record<Scheme, 'none' | 'unsupported' | ((reader: Reader) => Para
   },
   pss: (reader) => ({ hash: readSmall(reader), mgf: readSmall(reader), saltLength: readSmall(reader) }),
   oaep(reader) {
-    const [hash, mgf, source] = [readSmall(reader), readSmall(reader), readSmall(reader)];
+    const hash = readSmall(reader);
+    const mgf = readSmall(reader);
+    const source = readSmall(reader);
     const label = readCopy(reader);
     // Many applications leave the source at 0 if there is no label.
     if (source !== CKZ_DATA_SPECIFIED && (source !== 0 || label.length > 0)) throw invalid();

@@ -29,7 +29,8 @@ export function serveStream(
 ): Promise<void> {
   let answer: Answer | undefined;
   let header: Buffer | null = null;
-  let [calls, bytes] = [0, 0];
+  let calls = 0;
+  let bytes = 0;
   /** The bytes of a request that is too large which have yet to be discarded. */
   let unwanted = 0;
   /** This client's part of `freeForLarge`. It is released when the request is answered. */

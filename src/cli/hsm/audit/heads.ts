@@ -26,7 +26,8 @@ export async function readHeads(options: ProfileOptions, identity: string): Prom
 
 /** `lines` begin with entry `first`. Returns the last entry that a head confirms, and the last head. Throws a Failure. */
 export function compareHeads(lines: readonly string[], first: number, heads: readonly Head[]) {
-  let [confirmed, latest] = [0, 0];
+  let confirmed = 0;
+  let latest = 0;
   for (const { sequence, hash } of heads) {
     if (sequence < latest)
       throw new Failure(

@@ -59,7 +59,8 @@ async function verify(options: Options, file = ''): Promise<Answer> {
   const { entries, problem } = whole ? checkAudit(lines) : checkAudit(lines, key);
   if (problem !== undefined) throw new Failure(`${file}: entry ${problem.at} ${problems[problem.problem]}.`);
   requireKey(entries, key, file, whole);
-  const [first, last] = [entries.at(0), entries.at(-1)];
+  const first = entries.at(0);
+  const last = entries.at(-1);
   if (first === undefined || last === undefined) throw new Failure(`${file} has no entries.`);
   const identity = identityFingerprint(key);
   const signed = lastSigned(lines, first.sequence);

@@ -91,7 +91,10 @@ async function addMachine(
   const Port = Number(host.address.slice(colon + 1));
   const add = () =>
     api.call(model, 'AddHsmMachine', {
-      ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
+      Address,
+      Port,
+      HostId: host.hostId,
+      Key: host.key.toString('hex'),
       ...(zones !== undefined && { Zones: zones.split(',') }),
     });
   if (replacement !== undefined) {

@@ -88,7 +88,8 @@ async function findMachines(
     zones === undefined ? Zones.length === 0 : Zones.some((zone) => zones.includes(zone));
   for (let waited = 0; ; waited += POLL_MS) {
     const { Machines } = await api.call(model, 'ListHsmMachines', {});
-    const [own, replaced] = [Machines.find(isOwn), Machines.filter((each) => !isOwn(each) && hasZones(each))];
+    const own = Machines.find(isOwn);
+    const replaced = Machines.filter((each) => !isOwn(each) && hasZones(each));
     if (own?.GivenUp !== undefined) throw new Failure('This machine was given up: use a new data folder.');
     const answering = replaced.find(({ Connected }) => Connected);
     if (answering === undefined) return { own, replaced };

@@ -152,7 +152,8 @@ function openClients(
 }
 
 function explain(error: unknown, { profile, role }: SignIn, region: string): string {
-  const [name, message] = [errorName(error), messageOf(error).split('\n', 1)[0] ?? ''];
+  const name = errorName(error);
+  const message = messageOf(error).split('\n', 1)[0] ?? '';
   const whose = profile === undefined ? '' : ` of the profile ${profile}`;
   if (/expired/i.test(`${name} ${message}`) || /sso login/.test(message))
     return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;

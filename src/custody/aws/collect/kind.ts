@@ -65,7 +65,8 @@ async function examine<Item>(
     return [];
   }
   const arn = row.arn(name, scope, item);
-  const [forKey, forAccess] = [scope.about(arn), scope.about(arn)];
+  const forKey = scope.about(arn);
+  const forAccess = scope.about(arn);
   const given = [(await row.key(item, { name, arn, scope: forKey })) ?? 'unknown'].flat();
   if (forKey.isComplete && given.includes('unknown'))
     forKey.addGap('data', `${kind}: its encryption setting is missing or new`);

@@ -1,7 +1,8 @@
 /** The least IAM policy that allows every call of the table. */
 import { type CallName, callRow, calls } from './calls.ts';
 
-const [LIST_FUNCTIONS, DESCRIBE_CLUSTERS] = ['lambda:ListFunctions', 'cloudhsm:DescribeClusters'];
+const LIST_FUNCTIONS = 'lambda:ListFunctions';
+const DESCRIBE_CLUSTERS = 'cloudhsm:DescribeClusters';
 
 export const policyWarning =
   `${LIST_FUNCTIONS} reveals the environment variables of functions, and ${DESCRIBE_CLUSTERS} the first ` +

@@ -129,7 +129,8 @@ function renameCloudFront(value: unknown): unknown {
 }
 
 function coversAny({ action }: Statement, actions: readonly string[]): boolean {
-  const [covers, budget] = [compileActions(action), new StepBudget()];
+  const covers = compileActions(action);
+  const budget = new StepBudget();
   try {
     return actions.some((each) => covers(each.toLowerCase(), budget));
   } catch (error) {

@@ -27,9 +27,15 @@ export interface TwoLevels {
   readonly ifStatementsHold: Level;
 }
 
-const [AWS, YOU, MAKER] = ['AWS', 'you', 'the maker of the hardware'];
-const [KMS, SERVICE, HSM, YOURS] = ['KMS', 'the service', 'CloudHSM', 'your machine'];
-const [key, material] = ['key', 'material'];
+const AWS = 'AWS';
+const YOU = 'you';
+const MAKER = 'the maker of the hardware';
+const KMS = 'KMS';
+const SERVICE = 'the service';
+const HSM = 'CloudHSM';
+const YOURS = 'your machine';
+const key = 'key';
+const material = 'material';
 
 const holds = (process: string): FactWithoutBasis => ({ fact: 'mem', process, secret: material });
 const uses = (process: string): FactWithoutBasis => ({ fact: 'live', process, key });
@@ -109,7 +115,8 @@ export function judgeArrangement(
   arrangement: Arrangement,
   noOperators?: KindFacts['noOperators'],
 ): TwoLevels {
-  const [open, sealed] = [levelWith(arrangement, [HSM, KMS]), levelWith(arrangement, [HSM, KMS, SERVICE])];
+  const open = levelWith(arrangement, [HSM, KMS]);
+  const sealed = levelWith(arrangement, [HSM, KMS, SERVICE]);
   // The instances that use a volume are not examined, so it is not known whether the statement covers them.
   const stated = noOperators === 'stated' ? sealed : worstLevel([sealed, 'not-known']);
   return { possible: levelWith(arrangement, [HSM]), ifStatementsHold: noOperators ? stated : open };

@@ -88,7 +88,8 @@ export function collectFindings(
   { keys, resources }: AwsInventory,
   surveys: readonly AccountSurvey[],
 ): readonly AwsFinding[] {
-  const [backups, events] = [surveys.flatMap((each) => each.backups), surveys.flatMap((each) => each.events)];
+  const backups = surveys.flatMap((each) => each.backups);
+  const events = surveys.flatMap((each) => each.events);
   const uses = resources.flatMap((resource) =>
     resource.keys.map((key) => ({ key, name: resourceName(resource), arn: resource.arn })),
   );

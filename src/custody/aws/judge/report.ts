@@ -95,7 +95,8 @@ export type AwsCheck = { readonly level: Level } | { readonly finding: FindingKi
 
 /** Returns undefined if the text is neither a level nor a kind of finding. */
 export function parseAwsCheck(text: string): AwsCheck | undefined {
-  const [finding, level] = [findingKinds.find((kind) => kind === text), parseLevel(text)];
+  const finding = findingKinds.find((kind) => kind === text);
+  const level = parseLevel(text);
   return finding ? { finding } : level && { level };
 }
 
@@ -107,7 +108,8 @@ const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
 
 /** Returns 3 if the condition holds, 4 if the report cannot exclude that, and otherwise 0. */
 export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
-  const [holds, notKnown] = [levelStyles['for-ever'].exitCode, levelStyles['not-known'].exitCode];
+  const holds = levelStyles['for-ever'].exitCode;
+  const notKnown = levelStyles['not-known'].exitCode;
   if ('level' in check) {
     if (report.resources.some(({ possible }) => isYes(possible) && failsLimit(possible, check.level)))
       return holds;

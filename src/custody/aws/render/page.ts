@@ -27,7 +27,8 @@ import {
 /** Longer lists are left to the CSV. */
 const MOST_FINDINGS = 10;
 const MOST_ROWS = 500;
-const [POSSIBLE, STATED] = ['Technically possible', "If AWS's statements hold"];
+const POSSIBLE = 'Technically possible';
+const STATED = "If AWS's statements hold";
 
 export const awsPage = (report: AwsReport): string =>
   html`<!doctype html>

@@ -66,7 +66,8 @@ export function readBackupHeader<T>(
 /** Returns the header with which these bytes begin, or undefined if they are not the start of a backup. */
 export function headerOfBackup(start: Buffer): Buffer | undefined {
   if (!start.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
-  const [reader, writer] = [new Reader(start, MAGIC.length), new Writer()];
+  const reader = new Reader(start, MAGIC.length);
+  const writer = new Writer();
   try {
     header.write(writer, header.read(reader));
     bytes.write(writer, bytes.read(reader));

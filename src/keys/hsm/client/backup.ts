@@ -42,7 +42,8 @@ export function checkBackup(blob: Buffer, code: string): CheckedBackup {
         .map(({ id, content }) => [id, decodeValue(name, content)]),
     );
   try {
-    const [cluster, users] = [objects('cluster').get('cluster'), objects('user')];
+    const cluster = objects('cluster').get('cluster');
+    const users = objects('user');
     if (cluster === undefined) throw new HsmError('refused', 'the backup does not contain a cluster');
     return {
       clusterId: sealed.header.clusterId,

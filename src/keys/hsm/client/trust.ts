@@ -65,7 +65,8 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   const end = Math.max(1, chain.findIndex(isOfCluster));
   const cluster = chain[end];
   if (cluster === undefined) throw untrusted('the HSM shows no certificate of its cluster');
-  const [shown, anchor] = [chain.slice(0, end), parseCertificate(trust.anchor)];
+  const shown = chain.slice(0, end);
+  const anchor = parseCertificate(trust.anchor);
   requireAnchor(cluster, anchor);
   const { hsmId, clusterId, use, clusterKeys } = checkIssuer(shown, cluster);
   const isExpired = !isValidChain(shown, cluster, anchor, Date.now());

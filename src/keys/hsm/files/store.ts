@@ -37,7 +37,8 @@ export class HsmStore {
     this.files = [new StoreFile(files.log), new StoreFile(files.slotA), new StoreFile(files.slotB)];
     this.#slots = slotsOf(this.files);
     this.#audit = audit;
-    const [a, b] = [this.#slots[0].block, this.#slots[1].block];
+    const a = this.#slots[0].block;
+    const b = this.#slots[1].block;
     this.#block = newer(a, b);
     this.damaged = this.#block !== undefined && (a === undefined || b === undefined);
     this.#unfinished = a !== undefined && b !== undefined && a.log.start !== b.log.start;

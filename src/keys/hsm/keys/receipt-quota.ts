@@ -87,7 +87,8 @@ export class ReceiptQuota {
    * key does not keep the receipts of its deleted copies, or its user could overdraw the quota for as long as it likes.
    */
   removable(): ReadonlySet<string> {
-    const [{ vault }, half] = [this.#hsm, this.#quota() / 2];
+    const { vault } = this.#hsm;
+    const half = this.#quota() / 2;
     if (vault.count('export') <= half) return new Set();
     const { ofUser, total } = this.#usage();
     const present = new Set(this.#keys.allStored().map(receiptPrefix));

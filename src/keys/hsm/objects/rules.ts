@@ -105,7 +105,8 @@ export function newRecord({ owner, origin, material, given }: NewObject): Key {
     material,
     extension: { attributes: toTemplate(stored), original: '', managementQuorum: 0, usageQuorum: 0 },
   });
-  const [settable, facts] = [defaultsOf(key), factsOf(key)];
+  const settable = defaultsOf(key);
+  const facts = factsOf(key);
   for (const [name, value] of given) {
     if (history.includes(name) || (name === 'TRUSTED' && value[0] === 1)) throw readOnly(name);
     if (name === 'ALWAYS_AUTHENTICATE' && value[0] === 1)

@@ -131,7 +131,8 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
       const given = parseTemplate(template);
       impose(given, nested(wrapping.attributes, 'UNWRAP_TEMPLATE'));
       if (keys.wasEverTrusted(wrapping)) impose(given, attributesOf({ WRAP_WITH_TRUSTED: true }));
-      const [objectClass, keyType] = [numberOf(given, 'CLASS'), numberOf(given, 'KEY_TYPE')];
+      const objectClass = numberOf(given, 'CLASS');
+      const keyType = numberOf(given, 'KEY_TYPE');
       const material = unwrap(parts, wrapping, mechanism, wrapped, (bytes) => {
         if (objectClass === CKO.PRIVATE_KEY) return importPkcs8(keyType, bytes);
         return isSecretSize(keyType, bytes.length) ? createSecretKey(bytes) : undefined;

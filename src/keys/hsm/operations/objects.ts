@@ -88,7 +88,8 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
 
     async generateKeyPair({ mechanism, publicTemplate, privateTemplate }, session) {
       const { keyType } = schemes[mechanismFor({ type: mechanism }, 'GENERATE_KEY_PAIR').scheme];
-      const [ofPublic, ofPrivate] = [parseTemplate(publicTemplate), parseTemplate(privateTemplate)];
+      const ofPublic = parseTemplate(publicTemplate);
+      const ofPrivate = parseTemplate(privateTemplate);
       const key =
         keyType === CKK.RSA
           ? await rsa.generate(ofPublic, () => hsm.parts.sessions.requireOpen(session))

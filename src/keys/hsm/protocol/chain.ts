@@ -80,7 +80,8 @@ export function checkIssuer(shown: readonly X509Certificate[], cluster: X509Cert
   const use = subject.get('OU');
   if (use !== 'active' && use !== 'locked') throw untrusted('the certificate is not an HSM certificate');
   const clusterKeys = [...keys, cluster].map(keyFingerprintOf);
-  const [hsmId, clusterId] = [subject.get('CN') ?? '', subject.get('O') ?? ''];
+  const hsmId = subject.get('CN') ?? '';
+  const clusterId = subject.get('O') ?? '';
   return { hsmId, clusterId, use, clusterKeys, renewal: renewalIn(hsm) };
 }
 

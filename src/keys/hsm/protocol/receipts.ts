@@ -132,7 +132,8 @@ function readSigned(
   requireCluster: (cluster: X509Certificate) => void,
 ) {
   const { statement, certificate, clusterCertificate, signature } = decodeReceipt(encoded);
-  const [chain, cluster] = [parseChain(certificate), parseCertificate(clusterCertificate)];
+  const chain = parseChain(certificate);
+  const cluster = parseCertificate(clusterCertificate);
   requireCluster(cluster);
   const who = checkIssuer(chain, cluster);
   requireClusterKey(who, clusterKey);

@@ -48,7 +48,8 @@ export class Sessions {
 
   /** Throws `full` unless the session may have this many more objects. */
   requireQuota(session: Session, more: number): void {
-    let [total, ofUser] = [more, more];
+    let total = more;
+    let ofUser = more;
     for (const { user, objects } of this.#open) {
       total += objects.size;
       if (user === session.user) ofUser += objects.size;

@@ -81,7 +81,8 @@ export async function exchange(channel: Channel, { code, data }: OptionRequest) 
   const replies: { readonly type: number; readonly body: Buffer }[] = [];
   while (replies.length < MAX_REPLIES) {
     const head = await channel.read(20);
-    const [type, length] = [head.readUInt32BE(12), head.readUInt32BE(16)];
+    const type = head.readUInt32BE(12);
+    const length = head.readUInt32BE(16);
     if (!head.subarray(0, 8).equals(OPTION_REPLY_MAGIC) || length > MAX_REPLY_SIZE) break;
     replies.push({ type, body: await channel.read(length) });
     if (type === optionReplies.ack || type >= FIRST_ERROR) return { replies, isAccepted: type < FIRST_ERROR };

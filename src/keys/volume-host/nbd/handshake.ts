@@ -80,7 +80,8 @@ export async function negotiate(
 export async function* readOptions(channel: Channel): AsyncGenerator<Option> {
   for (let count = 0; count < MAX_OPTIONS; count++) {
     const head = await channel.read(16);
-    const [code, length] = [head.readUInt32BE(8), head.readUInt32BE(12)];
+    const code = head.readUInt32BE(8);
+    const length = head.readUInt32BE(12);
     if (!head.subarray(0, 8).equals(OPTION_MAGIC) || length > MAX_OPTION_SIZE) return;
     const data = await channel.read(length);
     const reply: Option['reply'] = (type, ...parts) => {

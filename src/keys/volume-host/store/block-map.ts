@@ -11,7 +11,8 @@ const ENTRY_SIZE = 12;
 const FIRST_ENTRY = 8;
 const MAGIC = 'LHVOLMAP';
 const FORMAT = 1;
-const [ENCRYPTED, FROZEN] = [1, 2];
+const ENCRYPTED = 1;
+const FROZEN = 2;
 
 export interface Header {
   readonly size: number;
@@ -199,7 +200,8 @@ export function encodeHeader({ size, encrypted, frozen, version }: Header): Buff
 
 function decodeHeader(page: Buffer): Header {
   const flags = verified(page).readUInt16BE(14);
-  const [size, version] = [readU64(page, 16), readU64(page, 24)];
+  const size = readU64(page, 16);
+  const version = readU64(page, 24);
   const header = { size, version, encrypted: (flags & ENCRYPTED) !== 0, frozen: (flags & FROZEN) !== 0 };
   if (
     !isImageSize(size) ||

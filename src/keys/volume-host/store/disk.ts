@@ -48,7 +48,8 @@ export const realDisk: Disk = {
   },
 };
 
-const [readLater, syncLater] = [promisify(read), promisify(fdatasync)];
+const readLater = promisify(read);
+const syncLater = promisify(fdatasync);
 
 const fileOf = (fd: number): DiskFile => ({
   size: () => fstatSync(fd).size,

@@ -68,7 +68,8 @@ async function markRestored(
   if (inside.head.isOpen && (await readLiveNodes(inside, parts.clock.now())).length > 0)
     throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
   const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
-  const [own, rolled] = [BigInt(inside.head.position), BigInt(point?.summary.position ?? 0)];
+  const own = BigInt(inside.head.position);
+  const rolled = BigInt(point?.summary.position ?? 0);
   // The repository may lack revocations that were acknowledged in its outage. The accounts then stay suspended.
   const after = point && (await readStoredState(inside, parts.postgres, parts.engine));
   const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
@@ -84,7 +85,12 @@ async function markRestored(
   // Keep the nodes' reports until the choice is removed, so that a retry gets the same result.
   await closeGate(inside);
   return {
-    ...{ format: 2, id, store: 'in-place', isRecovery: true, clusters: [], proofs: [] },
+    format: 2,
+    id,
+    store: 'in-place',
+    isRecovery: true,
+    clusters: [],
+    proofs: [],
     backup: point?.summary.repository ?? '',
     path: parts.repository?.path ?? '',
     time: point?.summary.time ?? state.journal.lastTime,

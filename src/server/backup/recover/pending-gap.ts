@@ -60,7 +60,9 @@ export async function noteGap(
  * event, because other nodes may have kept writing after the loss.
  */
 export async function lastEventUpTo(journal: LogSnapshot, time: number): Promise<number> {
-  let [low, high, found] = [journal.first, journal.size, 0];
+  let low = journal.first;
+  let high = journal.size;
+  let found = 0;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const { value } = await journal.read(middle)[Symbol.asyncIterator]().next();

@@ -53,8 +53,16 @@ export async function keepHeldData(data: string): Promise<void> {
   // The file is empty if the disk was full.
   const time = Number(await readFile(holdPath(data), 'utf8')) || 0;
   const pending: PendingRestore = {
-    ...{ format: 2, id: randomUUID(), store: 'kept', isRecovery: true, clusters: [], proofs: [] },
-    ...{ backup: '', path: '', time, newestPoint: null },
+    format: 2,
+    id: randomUUID(),
+    store: 'kept',
+    isRecovery: true,
+    clusters: [],
+    proofs: [],
+    backup: '',
+    path: '',
+    time,
+    newestPoint: null,
   };
   // An interrupted attempt to roll forward may have left a copy of the keys.
   await rm(recoveringPath(data), { recursive: true, force: true });

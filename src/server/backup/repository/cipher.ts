@@ -114,7 +114,8 @@ export class RepositoryCipher {
     salt = takeRandom(SALT_SIZE),
   ): AsyncGenerator<Buffer> {
     const header = Buffer.concat([this.#start, salt]);
-    const [key, aad] = [this.#derive(labels.file, salt), Buffer.concat([header, Buffer.from(objectKey)])];
+    const key = this.#derive(labels.file, salt);
+    const aad = Buffer.concat([header, Buffer.from(objectKey)]);
     const digest = createHash('sha256').update(objectKey);
     const hashed = (...parts: Buffer[]): Buffer => {
       const bytes = Buffer.concat(parts);

@@ -107,8 +107,20 @@ export function outlineOf({
 
 export const pointOfOutline = (outline: Outline, seal: number): Point => ({
   ...outlineOf(outline),
-  ...{ seal, id: '', repository: '', lockholm: '', node: '', schema: 0, hasChanges: false, isLone: false },
-  ...{ domainKeys: [], segments: [], clusters: [], staleClusters: [], content: null, pending: [] },
+  seal,
+  id: '',
+  repository: '',
+  lockholm: '',
+  node: '',
+  schema: 0,
+  hasChanges: false,
+  isLone: false,
+  domainKeys: [],
+  segments: [],
+  clusters: [],
+  staleClusters: [],
+  content: null,
+  pending: [],
 });
 
 export const needsOtherSeal = (

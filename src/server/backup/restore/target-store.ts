@@ -84,7 +84,8 @@ export async function findLoadedRestore(
  * belongs to the restore of another store.
  */
 export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
-  const [pendingRestore, last] = [await readPendingRestore(data), database && (await lastRestore(database))];
+  const pendingRestore = await readPendingRestore(data);
+  const last = database && (await lastRestore(database));
   if (pendingRestore === undefined) return last?.isComplete === false;
   if (database === undefined ? isOfSingleServer(pendingRestore) : last?.id === pendingRestore.id)
     return false;

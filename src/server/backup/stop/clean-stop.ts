@@ -47,7 +47,8 @@ export class CleanStop {
   /** Call it before the listeners close. It uses at most half of the time, and never rejects. */
   async begin(): Promise<void> {
     const { live, isNode } = this.#parts;
-    const [began, limitMs] = [performance.now(), live.current.backupStopTimeout * 1000];
+    const began = performance.now();
+    const limitMs = live.current.backupStopTimeout * 1000;
     // `finish` tries again, and reports the failure.
     if (!isNode)
       await this.#withWriter((writer) => writer.catchUp(AbortSignal.timeout(limitMs / 2))).catch(

@@ -354,7 +354,13 @@ export class Captures {
       const { pool, size, encrypted } = await host.call('describe', { id });
       const manifest = await writeManifest(host, { id, size }, sources, signal);
       const capture = {
-        ...{ id, disk: disk.id, time, pool, size, encrypted, sha256: hash('sha256', manifest.bytes, 'hex') },
+        id,
+        disk: disk.id,
+        time,
+        pool,
+        size,
+        encrypted,
+        sha256: hash('sha256', manifest.bytes, 'hex'),
         ...(disk.kind === 'volume' && !disk.attachment && { detachedVersion: disk.version }),
       };
       await commit(capture, manifest);

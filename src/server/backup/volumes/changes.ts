@@ -122,7 +122,8 @@ export class VolumeChanges {
   /** Returns the ids of the volumes that could not be captured. */
   async #refreshAll(isChosen: (volume: Disk) => boolean, writePoint: WritePoint): Promise<readonly string[]> {
     const { captures, rows, clock } = this.#parts.source;
-    const [began, count] = [clock.now(), this.#revisions.count];
+    const began = clock.now();
+    const count = this.#revisions.count;
     const volumes = (await listDisks(rows)).filter(({ kind, hasContent }) => kind === 'volume' && hasContent);
     const listed = Map.groupBy(await captures.list(), ({ disk }) => disk);
     const capturesOf = async ({ id }: Disk): Promise<readonly Capture[]> =>

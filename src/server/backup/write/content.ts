@@ -178,7 +178,8 @@ export class ContentWriter {
 
   /** Blocks are named by their hashes, so each is copied once, however many captures have it. */
   async #copyCapture(capture: Capture): Promise<void> {
-    const [repository, { captures }] = [this.#repository, this.#source];
+    const repository = this.#repository;
+    const { captures } = this.#source;
     const path = manifestPath(capture.id);
     // Try the repository first, so that a capture which is already there does not need the host.
     const manifest =

@@ -88,7 +88,8 @@ export class ContinuousBackup implements Backup {
   }
 
   get state(): BackupState {
-    const [session, { problem }] = [this.#session, this];
+    const session = this.#session;
+    const { problem } = this;
     const point = session?.writer.head?.summary;
     return {
       ...(problem !== undefined && { problem }),

@@ -195,7 +195,8 @@ export class JournalSegments {
     };
     if (since === undefined)
       for (const kind of KINDS) yield range(kind, encodeSegmentHeader(kind, this.#headerOf(segment)));
-    let [entries, bytes] = [[] as JournalEntry[], 0];
+    let entries = [] as JournalEntry[];
+    let bytes = 0;
     for await (const entry of this.#entries(since?.size ?? segment.first, end)) {
       entries.push(entry);
       bytes += entry.envelope.length + entry.body.length;
@@ -231,10 +232,8 @@ export async function keepSegmentHeaders(
   size: number,
 ): Promise<void> {
   for (const { first, previous } of headers) {
-    const [id, value] = [
-      segmentId(first),
-      { version: VERSION, previous: previous.toString('hex'), restoredTo: size },
-    ];
+    const id = segmentId(first);
+    const value = { version: VERSION, previous: previous.toString('hex'), restoredTo: size };
     await rows.commit(segmentTable.upsert(id, await rows.get(segmentTable, id), value));
   }
 }

@@ -134,10 +134,8 @@ export class Pruner {
     writer: Pick<PointWriter, 'head'>,
   ): Promise<void> {
     const { repository } = this;
-    const [snapshots, indexes] = [
-      await listNumbered(repository, 'snapshots'),
-      await listNumbered(repository, 'content'),
-    ];
+    const snapshots = await listNumbered(repository, 'snapshots');
+    const indexes = await listNumbered(repository, 'content');
     // A disk that is briefly unmounted lists nothing, which must not make every copy look unused.
     if (snapshots.length === 0 || !indexes.includes(keptIndex)) throw missingFile(keptIndex);
     for (const name of snapshots)

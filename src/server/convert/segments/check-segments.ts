@@ -64,9 +64,12 @@ export async function checkChain(
   log: Pick<Log, 'info'>,
 ) {
   const headers = await readHeaders(folder);
-  const [oldest, last] = [headers[0], headers.at(-1)];
+  const oldest = headers[0];
+  const last = headers.at(-1);
   if (oldest === undefined || last === undefined || oldest === last) return;
-  let [chain, at, broken] = [chainStart(oldest), 1, 0];
+  let chain = chainStart(oldest);
+  let at = 1;
+  let broken = 0;
   for await (const { index, envelope } of readWithProgress(folder, 'the audit log is being checked', log)) {
     const next = headers[at];
     if (next === undefined) break;

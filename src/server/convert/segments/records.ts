@@ -21,8 +21,10 @@ export const recordSizes = ({ envelope, body }: Event): Readonly<Record<FileKind
 export function encodeRecords(events: readonly Event[], write: number): Readonly<Record<FileKind, Buffer>> {
   const allocate = (kind: FileKind) =>
     Buffer.alloc(events.reduce((sum, event) => sum + recordSizes(event)[kind], 0));
-  const [log, bodies] = [allocate('log'), allocate('bodies')];
-  let [inLog, inBodies] = [0, 0];
+  const log = allocate('log');
+  const bodies = allocate('bodies');
+  let inLog = 0;
+  let inBodies = 0;
   for (const event of events) {
     const { envelope, body } = event;
     const at = log.writeUInt32BE(write, log.writeUInt32BE(ENVELOPE_AT + envelope.length, inLog));
@@ -39,9 +41,11 @@ export function encodeRecords(events: readonly Event[], write: number): Readonly
 
 /** Returns the events of one write, from its bytes in both files. The caller MUST authenticate those. */
 export function decodeRecords(log: Buffer | undefined, bodies: Buffer): readonly EncodedEvent[] {
-  const [envelopes, rest] = [framesOf(log ?? Buffer.alloc(0)), framesOf(bodies)];
+  const envelopes = framesOf(log ?? Buffer.alloc(0));
+  const rest = framesOf(bodies);
   return envelopes.slice(0, rest.length).map(({ payload }, i) => {
-    const [envelope, frame] = [payload.subarray(ENVELOPE_AT), rest[i]];
+    const envelope = payload.subarray(ENVELOPE_AT);
+    const frame = rest[i];
     return {
       id: eventId(envelope),
       envelope,

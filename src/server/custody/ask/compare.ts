@@ -116,7 +116,8 @@ function conclusionOf(columns: readonly Column[], audience: Audience): string {
         id !== 'own-hsms-disconnected' &&
         asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
     );
-  const [safe, keepsKey] = [firstWay(isSafe), firstWay((level) => level === 'for-now' || isSafe(level))];
+  const safe = firstWay(isSafe);
+  const keepsKey = firstWay((level) => level === 'for-now' || isSafe(level));
   if (safe === undefined)
     return 'With this set-up, no way is known to keep the provider and governments out.';
   if (safe === wayIdValues[0])

@@ -150,7 +150,8 @@ class Graph {
 
   /** A change that removes permits is shown at their call instead. */
   #removes({ cuts, after }: Change, step: Step): boolean {
-    const [atom, premises] = [atomOf(step), step.because.map(atomOf).join()];
+    const atom = atomOf(step);
+    const premises = step.because.map(atomOf).join();
     const remains = after[this.#drawing.standing.from].clauses.some(
       ({ head, body }) => head === atom && body.join() === premises,
     );

@@ -134,8 +134,14 @@ async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }:
   for (const { under, ...rest } of earlier) {
     const name = bucketName(bucket);
     const deleted: FoundSubject | undefined = under && {
-      ...{ kind: 'bucket', name, account: under.key.account, aliases: [], subject: { object: name } },
-      ...{ keys: [], under: [], earlier: [{ under, ...rest }] },
+      kind: 'bucket',
+      name,
+      account: under.key.account,
+      aliases: [],
+      subject: { object: name },
+      keys: [],
+      under: [],
+      earlier: [{ under, ...rest }],
     };
     doubts.push(...(deleted ? await copyDoubts(parts, found, deleted) : untraced(parts)));
   }

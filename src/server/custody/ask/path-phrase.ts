@@ -76,7 +76,8 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
 
 /** Names the first permit, and the last one if there are several steps. `--why` has all of them. */
 function callPhrase({ steps, isCertain }: AccessPath): string {
-  const [first, last] = [steps[0], steps.at(-1)];
+  const first = steps[0];
+  const last = steps.at(-1);
   if (first === undefined || last === undefined) return 'read it, because the server runs with --dev';
   const through = ({ permits: [permit] }: AccessStep) => {
     if (permit === undefined) return '';

@@ -53,7 +53,8 @@ const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'>
 
 /** If the subject's own account is declared as an outsider, replaces that party with the tenant. */
 function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
-  const [[account, ...others], [tenant]] = [owners.accounts, owners.tenants];
+  const [account, ...others] = owners.accounts;
+  const [tenant] = owners.tenants;
   const aliases = account && others.length === 0 ? accountAliases(account.id, account.name) : [];
   const own = people
     .each('party')

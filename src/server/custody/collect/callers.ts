@@ -87,7 +87,8 @@ export class Callers {
   async accessTo(key: KeyHistory, question: Question, cuts: Cuts): Promise<AccountsWithAccess> {
     const { reach, sources, people, accountNames, proxies } = this.#parts;
     const { caller } = question;
-    const [graph, gates] = [reach.without(cuts), await this.#gates(key, question)];
+    const graph = reach.without(cuts);
+    const gates = await this.#gates(key, question);
     const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
     for (const gate of caller?.holder ? gates : []) {
       const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
@@ -237,10 +238,8 @@ export class Callers {
   withOwnerAsTenant(question: Question, account: string, doubts: readonly Fact[]): readonly Fact[] {
     if (!isOwner(question, account) || this.#declaredAs(account).length > 0) return doubts;
     const { people, accountNames } = this.#parts;
-    const [outsider, tenant] = [
-      this.partyOf(account),
-      people.tenantOf(account, accountNames.get(account) ?? ''),
-    ];
+    const outsider = this.partyOf(account);
+    const tenant = people.tenantOf(account, accountNames.get(account) ?? '');
     return doubts.flatMap((fact): readonly Fact[] => {
       if (fact.fact === 'party' && fact.party === outsider) return [];
       return [fact.fact === 'unproven' && fact.party === outsider ? { ...fact, party: tenant } : fact];

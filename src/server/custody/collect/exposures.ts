@@ -145,7 +145,8 @@ function overlapFacts(
   { from, to, partiesWithAccess }: AccessPeriod,
   basis: Basis,
 ): readonly Fact[] {
-  const [first, last] = [Math.max(begin.time, from), Math.min(end?.time ?? NEVER, to ?? NEVER)];
+  const first = Math.max(begin.time, from);
+  const last = Math.min(end?.time ?? NEVER, to ?? NEVER);
   if (first >= last) return [];
   return withBasis(
     basis,

@@ -136,7 +136,8 @@ const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMa
 function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMaterial): readonly Fact[] {
   if (cluster.device === undefined || cluster.device.isErased) return [];
   const { people, machine, tenant } = context;
-  const [place, secret] = [deviceName(cluster.device.name), devicePinName(cluster.device.name)];
+  const place = deviceName(cluster.device.name);
+  const secret = devicePinName(cluster.device.name);
   const host = hostOf(context, cluster.device.host);
   const isHere = host === machine.host;
   const administrators = [tenant, ...people.of('hsm-administrator')];
@@ -220,7 +221,8 @@ function sealOf(
   host: string,
 ): { readonly seal: string; readonly facts: readonly FactWithoutBasis[] } {
   if (host === machine.host) return { seal: SEAL, facts: [] };
-  const [seal, place] = [sealAtName(host), sealPlaceAt(host)];
+  const seal = sealAtName(host);
+  const place = sealPlaceAt(host);
   return {
     seal,
     facts: [
@@ -341,7 +343,8 @@ function recoveryKeyFacts(
   host: string,
   seal: string | undefined,
 ): readonly Fact[] {
-  const [place, secret] = [`recovery-key-file:${host}`, recoveryKeyName(cluster.id, host)];
+  const place = `recovery-key-file:${host}`;
+  const secret = recoveryKeyName(cluster.id, host);
   const protectedSecret = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
   return [
     ...withBasis(recorded('store'), { fact: 'stored', secret: protectedSecret, place: image, under: secret }),

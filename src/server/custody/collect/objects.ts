@@ -101,7 +101,8 @@ async function resolveHistory(
   const earlier: EarlierMaterial[] = [];
   const earlierBuckets: EarlierBucket[] = [];
   for (const key of history) {
-    const [under, last] = [await findEarlier(rows, key, account), lastStored(key, erasures)];
+    const under = await findEarlier(rows, key, account);
+    const last = lastStored(key, erasures);
     const bucket = key.bucket === '' ? undefined : await getBucket(rows, key.bucket);
     const servedBy = key.remains && last === undefined ? bucket : undefined;
     earlier.push({ under, lastStored: last, isRewrapped: key.isRewrapped, servedBy });
@@ -142,7 +143,8 @@ async function findEarlier(
   account: AccountId,
 ): Promise<EarlierMaterial['under']> {
   const [by, name = '', id] = material.split(' ');
-  const [keyName, owner] = [keyNameOf(name), parseAccountId(name)];
+  const keyName = keyNameOf(name);
+  const owner = parseAccountId(name);
   const stored = keyName ? await kmsKeyHistory(rows, keyName) : owner && (await s3RootHistory(rows, owner));
   const key = by === 'customer' ? customerKeyHistory(bucket, account) : stored;
   // Only keys with a single material are recorded without its id.

@@ -97,10 +97,8 @@ export class Reach {
       });
     }
     for (const provider of snapshot.providers) {
-      const [id, bearer] = [
-        `issuer ${provider.name}`,
-        { account: provider.account, callers: tokenBearers(provider) },
-      ];
+      const id = `issuer ${provider.name}`;
+      const bearer = { account: provider.account, callers: tokenBearers(provider) };
       this.#origins.push(
         { ...bearer, kind: 'issuer', id, name: id },
         { ...bearer, ...anybody, kind: 'stranger' },
@@ -112,7 +110,8 @@ export class Reach {
         this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
     this.#addAccounts(snapshot.accounts);
     for (const entity of snapshot.entities.values()) {
-      const [{ id, account }, gate] = [entity, entityGate(entity)];
+      const { id, account } = entity;
+      const gate = entityGate(entity);
       const hasSession =
         snapshot.held
           .get(id)

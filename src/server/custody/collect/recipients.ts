@@ -113,7 +113,8 @@ async function proxyHolders(
   hasGap: boolean,
 ) {
   const { sources, reach, people, proxies } = parts;
-  const [provider, creators] = [new Set<string>(), new Set<string>()];
+  const provider = new Set<string>();
+  const creators = new Set<string>();
   for (const { nameInFacts, account } of 'key' in subject ? keys : []) {
     const found = await proxies.history(sources, nameInFacts);
     const mayHaveCalled = hasGap && (proxies.isIn(account) || people.isDeclared(XKS_PROVIDER));

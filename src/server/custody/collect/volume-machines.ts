@@ -18,7 +18,8 @@ export function volumeMachineFacts(
   keys: readonly KeyHistory[],
   own: readonly KeyHistory[],
 ): readonly Fact[] {
-  const [process, place] = [volumeHostName(host), volumesName(host)];
+  const process = volumeHostName(host);
+  const place = volumesName(host);
   const materials = own.flatMap((key) => key.materials);
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
   const stored: readonly FactWithoutBasis[] = [

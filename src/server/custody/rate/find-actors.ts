@@ -74,7 +74,9 @@ type Named = Pick<FoundActors, 'actors' | 'notes'>;
 /** Finds the actors that are not parties in the facts, such as governments and `anybody`. */
 function otherActors(judged: Judged, who: string): Named {
   const name = normalizeName(who);
-  const [kinds, law, all] = [kindsCalled(name), lawIn(name), actorsOf(judged)];
+  const kinds = kindsCalled(name);
+  const law = lawIn(name);
+  const all = actorsOf(judged);
   if (law !== undefined) return governments(judged, law);
   if (name === ANYBODY) return { actors: [outsider(ANYBODY)], notes: [] };
   if (kinds.includes('host-provider')) return declaredProviders(judged, all);

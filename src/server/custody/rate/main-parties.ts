@@ -141,7 +141,8 @@ export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
   if (kind === 'provider' && parties.length === 1) return 'your provider';
   if (kind !== 'authority') return jointRoles[kind as JointGroup] ?? '';
   const groups = parties.map((party) => groupOfParty(judged, party));
-  const [provider, you] = [groups.includes('provider'), groups.includes('yours')];
+  const provider = groups.includes('provider');
+  const you = groups.includes('yours');
   if (provider) return you ? 'can order you and the provider' : 'can order the provider';
   if (you) return 'can order you';
   return groups.length === 0 ? 'can order nobody here' : 'can order others';

@@ -37,7 +37,8 @@ export function exposedText(spans: readonly Exposure[], inFull = false): string 
   if (first === undefined) return '';
   const shown = (time = 'the beginning') => (inFull ? time : time.replace(/T.*/, ''));
   const end = spans.map(({ to }) => to).reduce(latest);
-  const [from, to] = [shown(first.from), end && shown(end)];
+  const from = shown(first.from);
+  const to = end && shown(end);
   if (to === undefined) return `since ${from}`;
   return from === to ? from : `${from} to ${to}`;
 }

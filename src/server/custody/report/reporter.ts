@@ -311,7 +311,13 @@ export class Reporter {
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
     const audience = await audienceOf(this.#parts, this.#parts.viewer ?? found.account, collector.machine);
     const advice = await advise({
-      ...{ ...named, found, collected, collect, pause, level: standing.level, machine: collector.machine },
+      ...named,
+      found,
+      collected,
+      collect,
+      pause,
+      level: standing.level,
+      machine: collector.machine,
       credentials: collector.credentialsOf(found.account),
       audience,
     });
@@ -319,7 +325,8 @@ export class Reporter {
     const answer = answerOf(standing, calls, advice);
     const log = await describeLog(this.#parts.tree);
     // A hypothetical answer must stay short, so the caveat about thieves moves to its notes.
-    const [aboutThief, isWhatIf] = [thiefCaveats(answer.level, actor), Boolean(this.#parts.whatIf?.length)];
+    const aboutThief = thiefCaveats(answer.level, actor);
+    const isWhatIf = Boolean(this.#parts.whatIf?.length);
     return {
       subject: found.name,
       actor: actor.id,

@@ -26,7 +26,10 @@ export function remoteSources(
   const now = reading('now');
   const rows = remoteRows(front);
   const clusters: FrontSources['clusters'] = {
-    ...{ rows, now, otherMachine, moreMachines },
+    rows,
+    now,
+    otherMachine,
+    moreMachines,
     stateOf: blocking('stateOf'),
     isUnattended: blocking('isUnattended'),
     isOtherHere: blocking('isOtherHere'),
@@ -36,7 +39,10 @@ export function remoteSources(
     recordExports: later('recordExports'),
   };
   const all: FrontSources['all'] & Pick<ServerSources['all'], 'hsm'> = {
-    ...{ rows, now, isNode, hsm: new Clusters(clusters) },
+    rows,
+    now,
+    isNode,
+    hsm: new Clusters(clusters),
     get declared() {
       return blocking('declared')();
     },

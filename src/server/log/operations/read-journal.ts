@@ -63,11 +63,13 @@ async function readPage(journal: BlockJournal, { From, To = Infinity, Since }: J
   const { first: First, size: Size } = journal;
   const Entries: JournalPage['Entries'][number][] = [];
   let Next = Math.max(From, First, Since === undefined ? 0 : await journal.indexBefore(Since));
-  let [bytes, isNews] = [0, false];
+  let bytes = 0;
+  let isNews = false;
   for await (const entry of Next < To ? journal.read(Next) : []) {
     const { index, envelope, body } = entry;
     if (index >= Math.min(To, Size) || bytes >= PAGE_BYTES) break;
-    const [Envelope, Body] = [Buffer.from(envelope).toString(), Buffer.from(body).toString('base64')];
+    const Envelope = Buffer.from(envelope).toString();
+    const Body = Buffer.from(body).toString('base64');
     Entries.push({ Index: index, Envelope, Body });
     bytes += envelope.length + body.length;
     isNews ||= bytes >= PAGE_BYTES || !envelopeIncludes(entry, OWN_EVENT);

@@ -65,7 +65,8 @@ export class Leaves {
       const runs = recent ? [recent] : this.#readBack(next, next < oldest ? Math.min(to, oldest) : to);
       const before = next;
       for await (const run of runs) {
-        const [start, end] = [next - run.first, Math.min(to - run.first, run.accounts.length)];
+        const start = next - run.first;
+        const end = Math.min(to - run.first, run.accounts.length);
         if (start >= end) return;
         const hashes = run.hashes.subarray(start * HASH_SIZE, end * HASH_SIZE);
         yield { first: next, hashes, accounts: run.accounts.slice(start, end) };

@@ -114,7 +114,8 @@ export class Tiles {
 
   /** Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short or missing. */
   async #writeBundle(record: TreeRecord, number: number): Promise<RowsChange> {
-    const [{ rows }, { prefix, first }] = [this.#parts, record];
+    const { rows } = this.#parts;
+    const { prefix, first } = record;
     const places = tilesOfBundle(number);
     const ids = places.map(([level, index]) => tileId(prefix, level, index));
     const found = new Map<string, Stored<{ readonly hashes: string }>>();
@@ -185,7 +186,8 @@ export class Tiles {
   /** Returns the tiles of the bundle whose first real leaf is `first`, or undefined if the journal lacks an entry. */
   async #tilesFromJournal(first: number): Promise<readonly Buffer[] | undefined> {
     const number = Math.floor(first / BUNDLE_LEAVES);
-    const [edge, end] = [TreeEdge.blank(first), (number + 1) * BUNDLE_LEAVES];
+    const edge = TreeEdge.blank(first);
+    const end = (number + 1) * BUNDLE_LEAVES;
     try {
       for await (const run of this.#parts.leaves.read(first, end)) edge.append(run.hashes);
     } catch (error) {

@@ -54,7 +54,11 @@ export async function formatJoinFile(
   const checkpoint = (await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined));
   const keyOf = (key?: NewAccessKey) => key && { accessKeyId: key.accessKeyId, secretAccessKey: key.secret };
   const file = {
-    ...{ format: JOIN_FORMAT, account: id, name, endpoint, region: server.region },
+    format: JOIN_FORMAT,
+    account: id,
+    name,
+    endpoint,
+    region: server.region,
     ca: input.CaBundle ?? ca,
     logKey: checkpoint?.key,
     administrator: keyOf(keys.administrator),

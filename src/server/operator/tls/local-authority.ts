@@ -62,10 +62,8 @@ export async function renewLocalAuthority(data: string): Promise<boolean> {
 }
 
 async function readAuthority(data: string) {
-  const [pem, key] = [
-    await readFileIfExists(authorityPath(data)),
-    await readFileIfExists(authorityKeyPath(data)),
-  ];
+  const pem = await readFileIfExists(authorityPath(data));
+  const key = await readFileIfExists(authorityKeyPath(data));
   return pem === undefined || key === undefined ? undefined : { pem, key: createPrivateKey(key) };
 }
 

@@ -19,7 +19,8 @@ export async function remoteEndpoint(
   }: { readonly local: string; readonly chain: string | undefined; readonly given: string | undefined },
 ): Promise<{ readonly endpoint: string; readonly ca?: string }> {
   const certificates = certificatesIn(chain);
-  const [leaf, last] = [certificates[0], certificates.at(-1)];
+  const leaf = certificates[0];
+  const last = certificates.at(-1);
   const url = new URL(given ?? local);
   if (given === undefined) {
     if (listen.host === '0.0.0.0' || listen.host === '::') url.hostname = hostname();

@@ -77,7 +77,8 @@ async function parseTerms({ rows }: OrderParts, given: ValueOf<typeof input>): P
     throw validationError(
       'The recipient must be the public key (age1...) that age-keygen printed for the authority.',
     );
-  const [scope, ciphertexts] = [normaliseScope(given.Scope), given.Ciphertexts?.length ?? 0];
+  const scope = normaliseScope(given.Scope);
+  const ciphertexts = given.Ciphertexts?.length ?? 0;
   if (scope.length + ciphertexts === 0)
     throw validationError('Name what the order covers: s3://BUCKET/PREFIX, an ARN or a ciphertext.');
   if (Buffer.byteLength(JSON.stringify(scope)) > MAX_SCOPE_BYTES)

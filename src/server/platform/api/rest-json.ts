@@ -83,7 +83,8 @@ export function restJson(service: Service, authenticator: Authenticator, options
 }
 
 function matches({ method, requestUri }: HttpBinding, head: HttpHead): boolean {
-  const [pattern, given] = [requestUri.split('/'), head.path.split('/')];
+  const pattern = requestUri.split('/');
+  const given = head.path.split('/');
   return (
     method === head.method &&
     pattern.length === given.length &&
@@ -102,7 +103,8 @@ const documentOf = (shape: StructureShape, located: readonly Located[]): Structu
 
 function routeOf(bound: BoundOperation, binding: HttpBinding, maxPayload: number): BufferedRoute {
   const { input, output } = bound.operation;
-  const [document, payload] = [documentOf(input, binding.input), payloadOf(binding.input)];
+  const document = documentOf(input, binding.input);
+  const payload = payloadOf(binding.input);
   const read = compileDecoder(document);
   return {
     bound,
@@ -142,7 +144,8 @@ function readHead(head: HttpHead, { input, requestUri }: HttpBinding, { members 
 }
 
 function encoderOf({ output, responseCode: status }: HttpBinding, shape: StructureShape) {
-  const [write, payload] = [compileEncoder(documentOf(shape, output)), payloadOf(output)];
+  const write = compileEncoder(documentOf(shape, output));
+  const payload = payloadOf(output);
   return (fields: Fields): Reply => {
     const headers = output.flatMap(([member, location, name]) =>
       location === 'header' && fields[member] !== undefined ? [name, String(fields[member])] : [],

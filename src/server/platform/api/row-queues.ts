@@ -58,7 +58,8 @@ export class RowQueues {
 
   /** Waits until the current holder passes the row on, without releasing it in between. */
   #wait(row: string): Promise<void> {
-    const [party, queue] = [currentParty(), this.#queues.get(row) ?? new RoundRobin<() => void>()];
+    const party = currentParty();
+    const queue = this.#queues.get(row) ?? new RoundRobin<() => void>();
     if (queue.sizeOf(party) >= this.#limit) throw tooManyChanges();
     this.#queues.set(row, queue);
     return new Promise((resolve) => queue.add(party, resolve));

@@ -32,7 +32,8 @@ export const journalWork =
     let segment = journal.lastSegment;
     let suspects = new Set<string>();
     const closeDeadSessions = async () => {
-      const [open, live] = [await views.openSessions(), await parts.liveNodes()];
+      const open = await views.openSessions();
+      const live = await parts.liveNodes();
       const orphans = new Set([...open].filter(([, node]) => !live.has(node)).map(([session]) => session));
       for (const session of orphans.intersection(suspects)) await parts.closeSession(session);
       suspects = orphans.difference(suspects);

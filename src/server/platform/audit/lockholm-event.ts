@@ -29,7 +29,9 @@ export function lockholmEvent(
 ): EventFacts {
   const id = randomUUID();
   const account = assertDefined(parseAccountId(home.account), 'account id');
-  const [arn, principalId, invokedBy] = [LOCKHOLM_SOURCE, LOCKHOLM_SOURCE, LOCKHOLM_SOURCE];
+  const arn = LOCKHOLM_SOURCE;
+  const principalId = LOCKHOLM_SOURCE;
+  const invokedBy = LOCKHOLM_SOURCE;
   const caller: Caller = { type: 'AWSService', account, arn, principalId, invokedBy };
   return {
     id,

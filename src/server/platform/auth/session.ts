@@ -93,7 +93,8 @@ export function isSessionLive(
   [current, previous]: SessionKeys,
   now: number,
 ): claims is KeyedClaims {
-  const [issued, expires] = [claims.issued * 1000, claims.expires * 1000];
+  const issued = claims.issued * 1000;
+  const expires = claims.expires * 1000;
   const maxDuration = MAX_DURATIONS_MS[claims.source === '' ? 'Root' : claims.type];
   const isInTime = issued <= now + SKEW_MS && now < expires && expires - issued <= maxDuration;
   if (!isInTime || current === undefined) return false;

@@ -15,7 +15,8 @@ export function parseSection(content: string, section: string): AwsSection {
   let depth = Infinity;
   for (const line of content.split('\n')) {
     const text = line.trim();
-    const [equals, indent] = [text.indexOf('='), line.length - line.trimStart().length];
+    const equals = text.indexOf('=');
+    const indent = line.length - line.trimStart().length;
     if (text.startsWith('[')) [current, depth] = [text.slice(1, text.indexOf(']')).trim(), Infinity];
     else if (current === section && equals > 0 && indent <= depth && !/^[#;]/.test(text)) {
       depth = indent;

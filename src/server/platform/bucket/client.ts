@@ -67,7 +67,8 @@ export class BucketClient {
   ): AsyncGenerator<Buffer> {
     const request = { method: 'GET', key, accept: [404, 416], signal } as const;
     let retry = this.#transport.retrier(request);
-    let [at, progress] = [start, start];
+    let at = start;
+    let progress = start;
     let first: ReturnType<typeof rangeOf> | undefined;
     while (end === undefined || at < end) {
       let reply: IncomingMessage | undefined;

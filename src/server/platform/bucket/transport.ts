@@ -129,7 +129,8 @@ export class Transport {
   /** Returns a function that waits before the next attempt, or rejects if there is none. A BucketError is final. */
   retrier({ method, key, signal }: BucketRequest): (error: unknown) => Promise<void> {
     const backoff = new Backoff({ firstMs: 50, capMs: 2_000, stableMs: Infinity });
-    let [failures, deadline] = [0, Infinity];
+    let failures = 0;
+    let deadline = Infinity;
     return async (error) => {
       signal?.throwIfAborted();
       if (error instanceof BucketError) throw error;
@@ -164,7 +165,8 @@ export class Transport {
   /** Yields a reply's body. Only the time spent waiting for the store counts as a stall, not that of a slow caller. */
   async *chunks(reply: IncomingMessage): AsyncGenerator<Buffer> {
     const iterator: AsyncIterator<Buffer> = reply[Symbol.asyncIterator]();
-    let [waited, received] = [0, 0];
+    let waited = 0;
+    let received = 0;
     try {
       for (;;) {
         const began = performance.now();

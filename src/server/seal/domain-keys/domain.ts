@@ -340,7 +340,8 @@ export class Domain {
 
   /** The state has changed already, and the next start retries. So this rejects only if other nodes may depend on the row. */
   async #saveEpoch(isRequired = false): Promise<void> {
-    const [rows, { epoch }] = [this.#rows, this.inForce];
+    const rows = this.#rows;
+    const { epoch } = this.inForce;
     await retryConflicts(async () => {
       const before = await rows?.get(epochTable, EPOCH_ROW);
       if (epoch > (before?.value.epoch ?? 1))

@@ -77,7 +77,8 @@ export class RecordedStates {
   }
 
   get #isSaveDue(): boolean {
-    const [{ size, lastSegment }, { savedIndex }] = [this.#journal, this.#follower];
+    const { size, lastSegment } = this.#journal;
+    const { savedIndex } = this.#follower;
     return size - savedIndex >= SAVE_AFTER_ENTRIES || savedIndex < lastSegment;
   }
 }

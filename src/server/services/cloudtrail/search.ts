@@ -91,7 +91,8 @@ export class LogSearch {
     await this.#log.catchUp();
     const to = Math.min(To, this.#log.size);
     if (From >= to) return { Entries: [] };
-    const [Entries, isWanted] = [[] as LogEntry[], Digests ? isDigest : isDigested];
+    const Entries = [] as LogEntry[];
+    const isWanted = Digests ? isDigest : isDigested;
     let size = 0;
     const range = { ...rangeOf(account, { OldestFirst: true }, to), from: From };
     const Next = await this.#scan(range, (entry) => {

@@ -83,7 +83,8 @@ const MAX_PER_KEY = 50_000;
 /** Limited because authorisation checks all of the caller's grants, and one row holds their ids. */
 const MAX_PER_GRANTEE = 1000;
 /** Bounds on the rows per scan. There is a minimum because the filter may discard most rows. */
-const [MIN_PAGE, MAX_PAGE] = [100, 500];
+const MIN_PAGE = 100;
+const MAX_PAGE = 500;
 
 const keyPrefix = ({ account, region }: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix({ account, region })}${key}/`;

@@ -45,7 +45,8 @@ export const credentialTable = defineTable<ProxyCredential>({
 
 /** Generates a credential. It exists once the caller commits `change`. `secret` MUST be shown only once. */
 export async function newCredential(engine: Engine, { account, region, name }: ProxyName, creator: Caller) {
-  const [accessKeyId, proxy] = [newAccessKeyId('XKSA'), { account, region, name }];
+  const accessKeyId = newAccessKeyId('XKSA');
+  const proxy = { account, region, name };
   const binding = encodeBinding(bindingOf(accessKeyId, proxy));
   const { token, secret } = await engine.call('createAccessKey', { binding });
   const { operatorCredential } = creator;
@@ -61,7 +62,8 @@ export const proxyCredentials: CredentialKind<ProxyCredential> = {
   table: credentialTable,
   binding: bindingOf,
   async findSigner({ id: accessKeyId, value }) {
-    const [arn, { account, operatorCredential }] = [proxyArn(value), value];
+    const arn = proxyArn(value);
+    const { account, operatorCredential } = value;
     const names = { account, arn, sourceArn: arn, principalId: XKS_PRINCIPAL, accessKeyId };
     return {
       caller: Object.freeze({

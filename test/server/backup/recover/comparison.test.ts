@@ -23,7 +23,9 @@ const ignore = () => undefined;
 
 test('nothing is destroyed until the repository has been compared, and a later outage causes no delay', async (t) => {
   const { source, rows, file } = await setUp(t);
-  const [{ clock }, path, away] = [source, file('.'), file('../away')];
+  const { clock } = source;
+  const path = file('.');
+  const away = file('../away');
   await using closing = new AsyncDisposableStack();
   const backup = new ContinuousBackup({
     // Each point fails, so the outage continues after the repository has answered.
@@ -42,7 +44,11 @@ test('nothing is destroyed until the repository has been compared, and a later o
   for (const kind of Object.keys(handlers))
     await rows.commit(schedule({ id: kind, kind, due: clock.now(), payload: {} }));
   const runner = new JobRunner({
-    ...{ rows, clock, handlers, log: ignore, owner: 'front' },
+    rows,
+    clock,
+    handlers,
+    log: ignore,
+    owner: 'front',
     guard: new ClockGuard({ rows, lastTime: clock.now }),
     isCompared: () => backup.isCompared(),
   });
@@ -155,8 +161,13 @@ test('a restored server counts as replaced by a point of its successor, but not 
   await assert.rejects(readOwnHead(folder, parts), ReplacedError);
   await assert.rejects(own.writer.checkNotReplaced(), ReplacedError);
   const elsewhere = new PointWriter({
-    ...{ source: parts.source, repository: pruner.repository, id: 'other', head: own.writer.head },
-    ...{ isLone: false, announce: async () => undefined, failed: ignore },
+    source: parts.source,
+    repository: pruner.repository,
+    id: 'other',
+    head: own.writer.head,
+    isLone: false,
+    announce: async () => undefined,
+    failed: ignore,
   });
   await assert.rejects(elsewhere.checkNotReplaced(), /belongs to another repository/);
 
@@ -189,8 +200,13 @@ test('a drill that was promoted on a former repository causes no hold', async (t
   assert.equal((await getBackup(rows, earlier.id))?.value.isLeft, true);
 
   const drill = new PointWriter({
-    ...{ source: { ...source, timeline: () => 'drill' }, repository, id, head: writer.head },
-    ...{ isLone: false, announce: async () => undefined, failed: ignore },
+    source: { ...source, timeline: () => 'drill' },
+    repository,
+    id,
+    head: writer.head,
+    isLone: false,
+    announce: async () => undefined,
+    failed: ignore,
   });
   await change();
   await drill.write(false);

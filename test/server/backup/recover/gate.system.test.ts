@@ -44,7 +44,8 @@ const journal = new TestJournal(new PostgresJournalStore(postgres), { node: NODE
 await journal.open(journalAuthenticator, NODE);
 await journal.close();
 
-const [MAC, FORGED] = [Buffer.alloc(33), Buffer.from('forged')];
+const MAC = Buffer.alloc(33);
+const FORGED = Buffer.from('forged');
 const LOST_EVENT = { logged: { size: 100, event: 'lost' } };
 const LOST_DECISION = { decided: { from: 0, event: 'lost' } } as Partial<History>;
 

@@ -16,7 +16,8 @@ export async function startHeld(data: string, args: readonly string[]) {
     },
   );
   const exited = once(child, 'exit');
-  let [log, isHeld] = ['', true];
+  let log = '';
+  let isHeld = true;
   child.stderr.on('data', (chunk) => {
     log += chunk;
   });

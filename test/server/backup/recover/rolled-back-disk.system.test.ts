@@ -27,11 +27,9 @@ after(() => rmSync(folder, { recursive: true }));
 
 test('the server is held, and one command rolls it forward', async () => {
   await using started = new AsyncDisposableStack();
-  const [data, snapshot, repository] = [
-    join(folder, 'data'),
-    join(folder, 'snapshot'),
-    join(folder, 'repository'),
-  ];
+  const data = join(folder, 'data');
+  const snapshot = join(folder, 'snapshot');
+  const repository = join(folder, 'repository');
   const args = ['--backup', repository];
   await initRepository(repository, 'repo');
   const start = async () =>
@@ -51,7 +49,8 @@ test('the server is held, and one command rolls it forward', async () => {
   );
   assert.deepEqual(await filesIn(repository), untouched);
   const second = await start();
-  const [ledger, before] = [new Ledger(), new Client(second.endpoint, credentials, 1)];
+  const ledger = new Ledger();
+  const before = new Client(second.endpoint, credentials, 1);
   for (const _ of [1, 2]) await ledger.round(before.kms);
   const object = { Bucket: 'files', Key: 'later' };
   await before.s3.createBucket(object);
@@ -85,7 +84,8 @@ test('the server is held, and one command rolls it forward', async () => {
 
 test('a new repository does not end the hold, and keeping the state suspends all accounts', async () => {
   await using started = new AsyncDisposableStack();
-  const [data, repository] = [join(folder, 'kept'), join(folder, 'new-repository')];
+  const data = join(folder, 'kept');
+  const repository = join(folder, 'new-repository');
   await initRepository(repository, 'new');
   const start = async () =>
     started.adopt(
@@ -122,18 +122,17 @@ test('if the server has made changes of its own meanwhile, the accounts stay sus
 
 test('after a copy has run on another machine, one command brings the original back with the changes of both', async () => {
   await using started = new AsyncDisposableStack();
-  const [original, copy, off, repository] = [
-    join(folder, 'original'),
-    join(folder, 'copy'),
-    join(folder, 'off'),
-    join(folder, 'shared-repository'),
-  ];
+  const original = join(folder, 'original');
+  const copy = join(folder, 'copy');
+  const off = join(folder, 'off');
+  const repository = join(folder, 'shared-repository');
   const args = ['--backup', repository];
   await initRepository(repository, 'shared');
   const start = async (data: string) =>
     started.adopt(await startProcess({ data, args }), async (open) => void (await open.stop()));
   const first = await start(original);
-  const [ledger, credentials] = [new Ledger(), await createRootKey(original)];
+  const ledger = new Ledger();
+  const credentials = await createRootKey(original);
   async function work(endpoint: string, Bucket: string): Promise<void> {
     const { kms, s3 } = new Client(endpoint, credentials, 1);
     await ledger.round(kms);
@@ -162,11 +161,9 @@ test('after a copy has run on another machine, one command brings the original b
 });
 
 test('with custodians, a disk that is older than its repository stays held when --backup is removed', async () => {
-  const [data, snapshot, repository] = [
-    join(folder, 'guarded'),
-    join(folder, 'guarded-snapshot'),
-    join(folder, 'later-repository'),
-  ];
+  const data = join(folder, 'guarded');
+  const snapshot = join(folder, 'guarded-snapshot');
+  const repository = join(folder, 'later-repository');
   const args = ['--backup', repository];
   const first = await startProcess({ data });
   await establishCustodians(data).finally(first.stop);

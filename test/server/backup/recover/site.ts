@@ -53,7 +53,12 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
     await sql(standby.url, 'SELECT pg_promote()');
   };
   return {
-    ...{ folder, repository, link, url, kmsAt, promote },
+    folder,
+    repository,
+    link,
+    url,
+    kmsAt,
+    promote,
     nodes: cluster.nodes,
     seal: cluster.seal,
     primary: () => primary,

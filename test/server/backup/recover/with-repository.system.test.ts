@@ -24,7 +24,8 @@ const started = new AsyncDisposableStack();
 after(() => started.disposeAsync());
 const site = await startSite(started, 2, true);
 const [first, second] = site.nodes as [TestServer, TestServer];
-const [kms, otherKms] = [site.kmsAt(first.endpoint), site.kmsAt(second.endpoint)];
+const kms = site.kmsAt(first.endpoint);
+const otherKms = site.kmsAt(second.endpoint);
 const ledger = new Ledger();
 
 function signalFront(signal: NodeJS.Signals): void {
@@ -159,7 +160,8 @@ test('points of a writer that no running node has seen are applied only by lockh
 
 test('with custodians, a node that is given the repository of a drill does not hold the others', async () => {
   await establishCustodians(first.data);
-  const [data, repository] = [join(site.folder, 'drill'), join(site.folder, 'drill-repository')];
+  const data = join(site.folder, 'drill');
+  const repository = join(site.folder, 'drill-repository');
   await succeeds('backup', 'init', repository);
   await succeeds('backup', 'restore', site.repository, '--data', data);
   const drill = await startProcess({ data, args: ['--seal', site.seal, '--backup', repository] });
@@ -174,11 +176,13 @@ test('with custodians, a node that is given the repository of a drill does not h
 
 test('with custodians, nodes that were replaced stay held when --backup is removed', async () => {
   for (const node of [second, first]) await node.stop();
-  const [data, backup] = [join(site.folder, 'successor'), ['--backup', site.repository]];
+  const data = join(site.folder, 'successor');
+  const backup = ['--backup', site.repository];
   await succeeds('backup', 'restore', site.repository, '--data', data);
   const successor = await startProcess({ data, args: ['--seal', site.seal, ...backup] });
   await runApproved(data, 'PromoteServer', { UpToDate: true }).finally(successor.stop);
-  const [late, args] = [join(site.folder, 'late'), site.argsFor(site.url)];
+  const late = join(site.folder, 'late');
+  const args = site.argsFor(site.url);
   const replaced = await startHeld(late, args);
   await replaced.stop();
   assert.match(replaced.logged(), /Another server has replaced it/);

@@ -17,9 +17,19 @@ const inDays = (days: number): string => new Date(Date.now() + days * DAY_MS).to
 async function approve(change: Partial<Statement>): Promise<string> {
   const path = join(folder.path, 'request.json');
   const statement: Statement = {
-    ...{ v: 1, server: randomUUID(), log: randomUUID(), id: randomUUID(), rules: '', notAfter: inDays(7) },
-    ...{ action: 'clock', operation: 'AcknowledgeClock', input: {}, effects: ['Do it.'] },
-    ...{ requester: 'ana', reason: 'a test', ...change },
+    v: 1,
+    server: randomUUID(),
+    log: randomUUID(),
+    id: randomUUID(),
+    rules: '',
+    notAfter: inDays(7),
+    action: 'clock',
+    operation: 'AcknowledgeClock',
+    input: {},
+    effects: ['Do it.'],
+    requester: 'ana',
+    reason: 'a test',
+    ...change,
   };
   await writeFile(path, JSON.stringify({ statement, signatures: [] }));
   return (await lockholm(['custodians', 'approve', path, '--key', join(folder.path, 'missing'), '--yes']))

@@ -81,7 +81,8 @@ test('an operator who acts alone is refused if custodians are appointed meanwhil
 
 test("a quorum's recipient applies after seven days of a trusted clock", async () => {
   const AccountId = '111122223333';
-  const [first, second] = [await newOwner(), await newOwner()];
+  const first = await newOwner();
+  const second = await newOwner();
   const newKey = () => runApproved<object>(data, 'CreateAccessKey', { AccountId });
   await operator.runner.poll();
   await runApproved(data, 'CreateAccount', { AccountId, Recipient: first.recipient });
@@ -127,7 +128,8 @@ test('a request stays void when the rules, or what it describes, change back', a
   await putDelay(1);
   await assert.rejects(runFile(data, underEarlierRules), /Make a new request/);
 
-  const [request, described] = [await approvedRequest(data, 'Probe', {}), effect];
+  const request = await approvedRequest(data, 'Probe', {});
+  const described = effect;
   effect = 'Reset key c.';
   await assert.rejects(runFile(data, request), /what the approvers read/);
   effect = described;
@@ -172,7 +174,8 @@ test('a request is refused if its event could not hold the statement and all sig
 
 test('an operator cannot keep an account from objecting by deactivating its access keys', async () => {
   const AccountId = '444455556666';
-  const [owner, thief] = [await newOwner(), await newOwner()];
+  const owner = await newOwner();
+  const thief = await newOwner();
   const announcement = { AccountId, Recipient: thief.recipient };
   const made = await runApproved<object>(data, 'CreateAccount', { AccountId, Recipient: owner.recipient });
   await runApproved(data, 'AnnounceRootRecipient', announcement);

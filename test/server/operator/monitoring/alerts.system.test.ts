@@ -32,7 +32,9 @@ const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[
 const [checkCommand = '', shipCommand = ''] = shellBlocks('docs/operate/monitoring.md');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-'));
-const [disk, cert, key] = [join(folder, 'disk'), join(folder, 'cert'), join(folder, 'key')];
+const disk = join(folder, 'disk');
+const cert = join(folder, 'cert');
+const key = join(folder, 'key');
 mkdirSync(disk);
 const onSmallDisk = ['-rm', 'sh', '-c', 'mount -t tmpfs -o size=96m,mode=700 none "$0" && exec "$@"', disk];
 const canMount = spawnSync('unshare', [...onSmallDisk, 'true']).status === 0;
@@ -40,7 +42,9 @@ const authority = await openLocalAuthority(folder);
 const children: { readonly child: ChildProcess; readonly exited: Promise<unknown> }[] = [];
 let server: Reachable & { readonly pid: number };
 let tenant: HsmUser;
-let [admin, prometheus, log] = ['', '', ''];
+let admin = '';
+let prometheus = '';
+let log = '';
 
 function start(program: string, args: readonly string[], env = {}): ChildProcess {
   const child = spawn(program, args, { cwd: folder, env: { ...programEnvironment, ...env } });
@@ -307,7 +311,8 @@ test('a start with an expired certificate, and a stopped server, fire their aler
 });
 
 test('a missing repository, and a restored server that is not promoted, fire their alerts', async (t) => {
-  const [repository, data] = [join(folder, 'repository'), join(folder, 'restored')];
+  const repository = join(folder, 'repository');
+  const data = join(folder, 'restored');
   assert.equal((await lockholm(['backup', 'init', repository])).code, 0);
   const first = await startServer({
     data: join(folder, 'first'),

@@ -9,7 +9,8 @@ import { event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';
 
 async function setUp(t: TestContext) {
   const data = await temporaryFolder(t);
-  const [folder, cursor] = [join(data, 'journal'), join(data, 'cursor')];
+  const folder = join(data, 'journal');
+  const cursor = join(data, 'cursor');
   const append = async (length: number): Promise<string[]> => {
     const journal = await openJournal(folder, { node: NODE, segmentBytes: 4096 });
     const events = Array.from({ length }, () => event());

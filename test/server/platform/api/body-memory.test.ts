@@ -52,7 +52,8 @@ test('the body that has not grown for the longest time is evicted, and a disconn
     request.emit('data', Buffer.alloc(bytes));
     return request;
   }
-  const [growing, trickling] = [receive('growing', 2000), receive('trickling', 1)];
+  const growing = receive('growing', 2000);
+  const trickling = receive('trickling', 1);
   growing.emit('data', Buffer.alloc(2000));
   trickling.emit('data', Buffer.alloc(1));
   receive('disconnected', 6000).emit('close');

@@ -158,7 +158,8 @@ test('every KMS operation has a body size limit derived from its model', () => {
 test('fuzz: any JSON decodes to a valid input or is refused as a client error', () => {
   const member = fc.oneof(fc.jsonValue({ maxDepth: 3 }), fc.base64String(), fc.string({ unit: 'binary' }));
   for (const { name, input } of Object.values(operations)) {
-    const [read, validate] = [compileDecoder(input), compileValidator(input)];
+    const read = compileDecoder(input);
+    const validate = compileValidator(input);
     const body = fc.record(Object.fromEntries(Object.keys(input.members).map((key) => [key, member])), {
       requiredKeys: [],
     });

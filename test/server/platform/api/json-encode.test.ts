@@ -41,7 +41,8 @@ test('values survive encoding and decoding', () => {
     },
     required: [],
   };
-  const [encode, decode] = [compileEncoder(shape), compileDecoder(shape)];
+  const encode = compileEncoder(shape);
+  const decode = compileDecoder(shape);
   const value = fc.record(
     {
       S: fc.string({ unit: 'grapheme' }),

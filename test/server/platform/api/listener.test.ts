@@ -64,7 +64,8 @@ describe('the listener', () => {
   };
 
   test('every response has a request id and a date', async () => {
-    const [a, b] = [await server.call('GetNote', { Name: 'a' }), await server.send('GET', '/nothing', {})];
+    const a = await server.call('GetNote', { Name: 'a' });
+    const b = await server.send('GET', '/nothing', {});
     for (const { headers } of [a, b]) {
       assert.match(String(headers['x-amzn-requestid']), UUID);
       assert.ok(Math.abs(Date.parse(headers.date ?? '') - Date.now()) < 60_000);
@@ -121,13 +122,11 @@ describe('the listener', () => {
     const form = 'application/x-www-form-urlencoded; charset=utf-8';
     const told = (service: string) =>
       `<Code>UnknownOperationException</Code><Message>No such operation of the service ${service} is served here.</Message>`;
-    const [ec2, iam, query, dns, functions] = [
-      await ask('ec2', 'POST', '/', form),
-      await ask('iam', 'POST', '/', form),
-      await ask('iam', 'GET', '/?Action=ListUsers'),
-      await ask('route53', 'GET', '/2013-04-01/hostedzone'),
-      await ask('lambda', 'GET', '/2015-03-31/functions'),
-    ];
+    const ec2 = await ask('ec2', 'POST', '/', form);
+    const iam = await ask('iam', 'POST', '/', form);
+    const query = await ask('iam', 'GET', '/?Action=ListUsers');
+    const dns = await ask('route53', 'GET', '/2013-04-01/hostedzone');
+    const functions = await ask('lambda', 'GET', '/2015-03-31/functions');
     assert.ok(ec2.body.includes(`<Response><Errors><Error>${told('ec2')}</Error></Errors><RequestID>`));
     for (const [{ body, status }, service] of [
       [iam, 'iam'],
@@ -147,7 +146,8 @@ describe('the listener', () => {
   });
 
   test('the health check answers HEAD like GET', async () => {
-    const [get, head] = [await server.send('GET', '/healthz', {}), await server.send('HEAD', '/healthz', {})];
+    const get = await server.send('GET', '/healthz', {});
+    const head = await server.send('HEAD', '/healthz', {});
     assert.deepEqual([head.status, head.body], [200, '']);
     assert.equal(head.headers['content-length'], get.headers['content-length']);
     server.journal.broken = true;

@@ -157,13 +157,11 @@ describe('a protocol with a streamed body', () => {
       const headers = signedHeaders(
         { accessKeyId, secretAccessKey: secret },
         {
-          ...{
-            time: server.world.clock.ms,
-            service: 'notes',
-            method: 'PUT',
-            path: '/upload/a',
-            body: 'hello',
-          },
+          time: server.world.clock.ms,
+          service: 'notes',
+          method: 'PUT',
+          path: '/upload/a',
+          body: 'hello',
           headers: { 'X-Amz-Content-Sha256': hash('sha256', 'hello', 'hex'), Connection: 'close' },
         },
       );

@@ -29,11 +29,17 @@ export async function setUp(t: TestContext) {
   };
   const damage: string[] = [];
   const parts = {
-    ...{ store, journal, authenticator: new HmacAuthenticator(), clock: { now: () => START + 1_000_000 } },
+    store,
+    journal,
+    authenticator: new HmacAuthenticator(),
+    clock: { now: () => START + 1_000_000 },
     onDamage: ({ message }: Error) => void damage.push(message),
   };
   return {
-    ...{ ...parts, parts, entries, damage },
+    ...parts,
+    parts,
+    entries,
+    damage,
     /** Each call stands for a start after a kill, or for another node. */
     start: (more: Partial<ViewsParts> = {}) => createViews({ ...parts, node: NODE, ...more }),
     /** Appends an event, whose time is `START` plus its index. */

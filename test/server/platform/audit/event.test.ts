@@ -127,7 +127,8 @@ describe('encoding an event', () => {
       fc.property(any, (changes) => {
         const given = facts(changes as Partial<ReturnType<typeof facts>>);
         const encoded = encode(given);
-        const [envelope, body] = [text(encoded.envelope), bodyJson(encoded.body)];
+        const envelope = text(encoded.envelope);
+        const body = bodyJson(encoded.body);
         assert(encoded.envelope.length <= ENVELOPE_MAX);
         assert.equal(reference(JSON.parse(envelope)), envelope);
         assert.equal(reference(JSON.parse(body)), body);

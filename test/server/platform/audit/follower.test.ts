@@ -121,14 +121,16 @@ test('a follower whose snapshot covers all entries, now expired, neither reads n
   const { startNode, journal, store } = await withSnapshot(t);
   await startNode().save();
   journal.first = journal.size;
-  const [read, commit] = [t.mock.method(journal, 'read'), t.mock.method(store, 'commit')];
+  const read = t.mock.method(journal, 'read');
+  const commit = t.mock.method(store, 'commit');
   await startNode().save();
   assert.deepEqual([read.mock.callCount(), commit.mock.callCount()], [0, 0]);
 });
 
 /** Leads for 60 ticks, of which the tenth begins a segment. Returns the steps that were taken, with their ticks. */
 async function lead(retentionDays: number | undefined): Promise<string[]> {
-  const [term, steps] = [new AbortController(), [] as string[]];
+  const term = new AbortController();
+  const steps = [] as string[];
   let tick = 0;
   const note = (step: string) => async () => void steps.push(`${tick} ${step}`);
   const journal = { lastSegment: 0, catchUp: async () => undefined, expire: note('expire') };
@@ -171,7 +173,12 @@ test('questions that keep meeting a damaged page cannot flood the journal with a
   const { store, clock, stored, remove } = await setUp(t);
   const journal = await openJournal(await temporaryFolder(t), { node: NODE });
   const audit = openAudit({
-    ...{ node: NODE, journal, store, clock, encodeEvent: createEncoder(NODE), report: () => undefined },
+    node: NODE,
+    journal,
+    store,
+    clock,
+    encodeEvent: createEncoder(NODE),
+    report: () => undefined,
     leader: Leadership.sole(),
     liveNodes: async () => new Set(),
     home: { account: ACCOUNT, region: 'us-east-1' },

@@ -48,7 +48,8 @@ test('a node that cannot read the journal stops using its cached rows', async (t
 
 test('nodes that commit and store snapshots at once agree on the states', async (t) => {
   const { table, start } = await inThisProcess(t);
-  const [a, b] = [await start(), await start()];
+  const a = await start();
+  const b = await start();
   await Promise.all(
     [a, b, a, b].map(async ({ fresh, rows }, writer) => {
       for (let i = 0; i < 15; i++) {

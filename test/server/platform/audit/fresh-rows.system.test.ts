@@ -96,12 +96,14 @@ for (const open of [onSqlite, onPostgres])
       await server.stop();
       await target.stop();
     });
-    const [credentials, revoked] = [await createRootKey(server.data), await createRootKey(server.data)];
+    const credentials = await createRootKey(server.data);
+    const revoked = await createRootKey(server.data);
     const client = (as = credentials) => kmsClient(server, as);
     const createKey = async () => (await client().send(new kms.CreateKeyCommand())).KeyMetadata?.KeyId;
     const encrypt = (KeyId: string | undefined, as = credentials) =>
       client(as).send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
-    const [denied, untouched] = [await createKey(), await createKey()];
+    const denied = await createKey();
+    const untouched = await createKey();
     for (const AliasName of ['alias/deleted', 'alias/hidden'])
       await client().send(new kms.CreateAliasCommand({ AliasName, TargetKeyId: untouched }));
 

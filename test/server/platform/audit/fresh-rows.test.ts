@@ -87,10 +87,12 @@ test('states and pages match the vectors', async (t) => {
 });
 
 test('the map of states agrees with a plain map while its pages split and empty', () => {
-  const [states, model] = [new StateMap(), new Map<string, string>()];
+  const states = new StateMap();
+  const model = new Map<string, string>();
   for (let i = 0; i < 9000; i++) model.set(String(randomInt(5000)), `s${i}`);
   for (const [key, state] of model) states.set(key, state);
-  const [copy, before] = [states.copy(), new Map(model)];
+  const copy = states.copy();
+  const before = new Map(model);
   for (const key of model.keys().filter((one) => one < '4')) {
     states.set(key, ABSENT);
     model.delete(key);
@@ -138,7 +140,8 @@ test('a row that is put back just after its commit is refused', async (t) => {
   const { store, start } = await setUp(t);
   const { rows } = await start();
   await rows.commit(table.insert('a', {}));
-  const [row, stored] = [await store.get(table.name, 'a'), await rows.get(table, 'a')];
+  const row = await store.get(table.name, 'a');
+  const stored = await rows.get(table, 'a');
   assert(row && stored);
   await rows.scan(table, '', { limit: 1 });
   await rows.commit(table.delete(stored));
@@ -191,7 +194,8 @@ test('an entry that is appended without the key revives no row, and is noticed',
   const { store, start, append } = await setUp(t);
   const { rows } = await start();
   await rows.commit(table.insert('a', {}));
-  const [row, stored] = [await store.get(table.name, 'a'), await rows.get(table, 'a')];
+  const row = await store.get(table.name, 'a');
+  const stored = await rows.get(table, 'a');
   assert(row && stored);
   await rows.commit(table.delete(stored));
   await store.commit({ put: [row] });
@@ -282,7 +286,8 @@ test('if the change feed fails, so does its reader, and any row may have changed
 test('an engine gets at most 200 entries at once, and no call if there is nothing to check', async (t) => {
   const { start, append, journal } = await setUp(t);
   const { fresh } = await start();
-  const [verify, catchUp] = [t.mock.method(authenticator, 'verify'), t.mock.method(journal, 'catchUp')];
+  const verify = t.mock.method(authenticator, 'verify');
+  const catchUp = t.mock.method(journal, 'catchUp');
   await fresh.recheck();
   assert.equal(catchUp.mock.callCount(), 0);
   await Promise.all(Array.from({ length: 201 }, () => append(authenticator, { rows: [] })));

@@ -87,7 +87,8 @@ describe('a batch', () => {
 describe('numbering', () => {
   it('limits a page by the size of its batches before compression', async (t) => {
     const { parts } = await setUp(t);
-    const [{ head }, writer] = [await readHead(parts), new Writer()];
+    const { head } = await readHead(parts);
+    const writer = new Writer();
     const [key = assert.fail()] = await writerKeys(authenticator, head.id, writer.name);
     const batches = [1n, 2n, 3n].map((id) => {
       const { data } = encodeBatch(writer.begin(0), Array(8).fill(largest), true);
@@ -168,7 +169,8 @@ describe('maintenance', () => {
 });
 
 it('only its own store continues a journal, unless it has not been opened', async (t) => {
-  const [{ journal, store }, other] = [await setUp(t), await setUp(t)];
+  const { journal, store } = await setUp(t);
+  const other = await setUp(t);
   assert.equal(await journal.isContinuedBy(store), true);
   assert.equal(await journal.isContinuedBy(other.store), false);
   assert.equal(await new TestJournal(store, { node: NODE }).isContinuedBy(other.store), true);
@@ -181,7 +183,8 @@ describe('a store with authentic blocks of two branches', () => {
     mac: Buffer.of(1),
   });
   const a = blockAfter();
-  const [b, rival] = [blockAfter(a), blockAfter(a)];
+  const b = blockAfter(a);
+  const rival = blockAfter(a);
   const c = blockAfter(b);
   const headAt = (block: BlockRow) =>
     ({ id: 'log', first: 0, segment: 0, size: block.first + 1, last: linkTo(block) }) as Head;

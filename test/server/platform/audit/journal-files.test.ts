@@ -102,7 +102,8 @@ describe('the spool', () => {
   it('is numbered without a write to the database, and its forgeries cannot fill the disk', async (t) => {
     const folder = await temporaryFolder(t);
     const dropBatches = t.mock.method(noDatabase, 'dropBatches');
-    const [journal, evidence] = [await open(folder), join(folder, 'refused')];
+    const journal = await open(folder);
+    const evidence = join(folder, 'refused');
     await journal.append(event());
     assert.deepEqual([existsSync(evidence), dropBatches.mock.callCount()], [false, 0]);
     await writeFile(evidence, '').then(() => truncate(evidence, 64 * MIB));
@@ -115,7 +116,8 @@ describe('the spool', () => {
 it('a head that is damaged, missing or unreadable is named, and no new journal is begun', async (t) => {
   const folder = await temporaryFolder(t);
   await (await open(folder)).close();
-  const [journal, head] = [await open(folder), join(folder, 'head')];
+  const journal = await open(folder);
+  const head = join(folder, 'head');
   await journal.append(event()).then(() => journal.close());
   await truncate(head, 50);
   for (const read of [open, JournalFiles.open])

@@ -26,7 +26,8 @@ const everything = { account: ACCOUNT, from: 0, to: 99, since: 0, until: Infinit
 
 /** Writes one batch for each event, and closes the journal. */
 async function written(t: TestContext, count: number, options: Partial<TestJournalOptions> = {}) {
-  const [folder, all] = [await temporaryFolder(t), events(count)];
+  const folder = await temporaryFolder(t);
+  const all = events(count);
   const journal = await open(folder, options);
   for (const each of all) await journal.append(each);
   await journal.close();
@@ -39,7 +40,8 @@ async function entriesIn(folder: string, options: Partial<TestJournalOptions> = 
 }
 
 journalSuite('a journal in a folder', async (t) => {
-  const [folder, { store: rows, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+  const folder = await temporaryFolder(t);
+  const { store: rows, destroy } = await temporaryStore();
   t.after(destroy);
   return { rows, openStore: () => openLocalStore(folder, rows, 400_000) };
 });
@@ -50,7 +52,8 @@ it('the vector is read: a block, and a batch that waits in the spool', async (t)
     files: Record<string, string>;
     envelopes: string[];
   }>('journal-local');
-  const [folder, key] = [await temporaryFolder(t), createSecretKey(hex(rowKey))];
+  const folder = await temporaryFolder(t);
+  const key = createSecretKey(hex(rowKey));
   for (const [name, bytes] of Object.entries(files)) await writeFile(join(folder, name), hex(bytes));
   const found = await entriesIn(folder, {
     authenticator: {
@@ -92,7 +95,8 @@ describe('the spool', () => {
   });
 
   it('is reused, and what is left of its earlier turns is not numbered again', async (t) => {
-    const [folder, killed] = [await temporaryFolder(t), await temporaryFolder(t)];
+    const folder = await temporaryFolder(t);
+    const killed = await temporaryFolder(t);
     const journal = await open(folder, { isLazy: true });
     const all = Array.from({ length: 400 }, () => event({ requestParameters: { text: 'x'.repeat(20_000) } }));
     for (let at = 0; at < all.length; at += 20) {
@@ -110,7 +114,8 @@ describe('an extension that was interrupted', () => {
   for (const segmentBytes of [1, 1e6])
     it(`before its head is undone and repeated, with segments of ${segmentBytes} bytes`, async (t) => {
       const { folder, all } = await written(t, 2, { segmentBytes });
-      const [more, before] = [event(), await temporaryFolder(t)];
+      const more = event();
+      const before = await temporaryFolder(t);
       const journal = await open(folder, { segmentBytes, isLazy: true });
       await journal.append(more);
       await cp(folder, before, { recursive: true });
@@ -124,10 +129,12 @@ describe('an extension that was interrupted', () => {
     });
 
   it('before its batches were deleted does not repeat them', async (t) => {
-    const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+    const folder = await temporaryFolder(t);
+    const { store: database, destroy } = await temporaryStore();
     t.after(destroy);
     const drop = t.mock.method(database, 'dropBatches', () => new Promise(() => undefined));
-    const [journal, committed] = [await open(folder, { database }), event()];
+    const journal = await open(folder, { database });
+    const committed = event();
     await journal.journalCommits(database).commit({ put: [row('a')], event: committed });
     await journal.catchUp().then(() => journal.close());
     drop.mock.restore();
@@ -139,7 +146,8 @@ describe('an extension that was interrupted', () => {
 
 describe('a writer of the database', () => {
   async function withDatabase(t: TestContext) {
-    const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+    const folder = await temporaryFolder(t);
+    const { store: database, destroy } = await temporaryStore();
     t.after(destroy);
     const forge = (id: bigint) => database.commit({ batch: { id, data: Buffer.of(1), mac: Buffer.of(1) } });
     return { database, forge, start: () => open(folder, { database, isLazy: true }) };
@@ -148,7 +156,8 @@ describe('a writer of the database', () => {
   it('cannot drop batches of the spool by choosing an id, nor exhaust the ids', async (t) => {
     const { database, forge, start } = await withDatabase(t);
     await forge(2n ** 53n - 1n);
-    const [journal, all] = [await start(), events(4)];
+    const journal = await start();
+    const all = events(4);
     await forge(3n);
     const extend = journal.store.extend.bind(journal.store);
     t.mock.method(journal.store, 'extend').mock.mockImplementationOnce(async (extension) => {
@@ -163,7 +172,8 @@ describe('a writer of the database', () => {
 
   it('cannot remove the batch of a commit from a running server', async (t) => {
     const { database, start } = await withDatabase(t);
-    const [journal, committed] = [await start(), event()];
+    const journal = await start();
+    const committed = event();
     await journal.journalCommits(database).commit({ event: committed });
     await database.dropBatches(await database.batchIds());
     assert.deepEqual(ids(await collect(journal.read(0)).finally(() => journal.close())), [committed.id]);

@@ -142,7 +142,8 @@ describe('nodes that share a journal', () => {
 describe('a writer of the database', () => {
   it('cannot remove a batch unnoticed', async (t) => {
     const { database, open } = await emptyDatabase(t, url);
-    const [victim, other] = [await open(), await open()];
+    const victim = await open();
+    const other = await open();
     await victim.append(event());
     await database.query('DELETE FROM lockholm.log_batch');
     await victim.catchUp();
@@ -210,7 +211,8 @@ describe('a writer of the database', () => {
   it('cannot move a node to a longer branch, nor serve it a block of another branch', async (t) => {
     const { database, open } = await emptyDatabase(t, url);
     const run = (sql: string) => database.query(`SET search_path = lockholm; ${sql}; RESET search_path`);
-    const [victim, watcher] = [await open(), await open()];
+    const victim = await open();
+    const watcher = await open();
     await number(victim);
     await watcher.catchUp();
     await run('CREATE TABLE old AS SELECT * FROM log_head');

@@ -30,7 +30,9 @@ async function cluster(t: TestContext) {
   const live = new Set<string>();
   const retention: { days?: number } = {};
   async function node(name: string) {
-    const [journal, encodeEvent, leader] = [create(name), createEncoder(name), new Leadership()];
+    const journal = create(name);
+    const encodeEvent = createEncoder(name);
+    const leader = new Leadership();
     const parts = { journal, encodeEvent, leader, store, home, clock, tickMs: 2, report: () => undefined };
     const audit = openAudit({
       ...parts,
@@ -54,7 +56,8 @@ async function cluster(t: TestContext) {
       leader.begin({ get: async () => undefined }, { table: 'setting', id: 'term', version: 0 });
     return { audit, journal, session, use, lead, leader };
   }
-  const [a, b] = [await node('a'), await node('b')];
+  const a = await node('a');
+  const b = await node('b');
   const snapshots = new Snapshots({ store, authenticator, name: 'views' });
   const stored = () =>
     until(async () => {
@@ -129,7 +132,8 @@ it("a node finds another's refusals, but not those that reveal a foreign key", a
       errorCode: 'Denied',
       decision: { action: 'kms:Decrypt', resource, missing: ['resource'], statements: [] },
     });
-  const [own, foreign] = [await refuse(keyArn()), await refuse(keyArn().replace(ACCOUNT, '444455556666'))];
+  const own = await refuse(keyArn());
+  const foreign = await refuse(keyArn().replace(ACCOUNT, '444455556666'));
   assert.equal((await b.audit.refusals.find(ACCOUNT, own.requestId))?.id, own.id);
   assert.equal(await b.audit.refusals.find('444455556666', own.requestId), undefined);
   assert.equal(await b.audit.refusals.find(ACCOUNT, foreign.requestId), undefined);

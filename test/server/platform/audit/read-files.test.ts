@@ -85,7 +85,8 @@ describe('reading a journal from its files', () => {
 
   it('shows the events that wait in the spool and in the database, unless their indexes must be final', async (t) => {
     const data = await temporaryFolder(t);
-    const [folder, database] = [join(data, 'journal'), await openSqliteStore(join(data, 'lockholm.db'))];
+    const folder = join(data, 'journal');
+    const database = await openSqliteStore(join(data, 'lockholm.db'));
     const journal = await openJournal(folder, { node: NODE, database, isLazy: true });
     const [numbered = event(), committed = event(), appended = event()] = [];
     await journal.append(numbered).then(journal.catchUp);
@@ -228,7 +229,9 @@ describe('lockholm audit', () => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(join(folder, 'journal'), { node: NODE });
     t.after(() => journal.close());
-    const [old, next, stranger] = [keyArn(1), keyArn(2), keyArn(3)];
+    const old = keyArn(1);
+    const next = keyArn(2);
+    const stranger = keyArn(3);
     const use = (resource: string) => event({ name: 'Decrypt', resources: [resource], uses: [] });
     const change = (name: string, resource: string, more = {}) =>
       event({

@@ -36,7 +36,9 @@ function changesOf<Value extends Json>(reducer: Reducer<Value>, entry: JournalEn
   return found;
 }
 
-const [KEY, ROOT, BUCKET] = [keyArn(), `${ACCOUNT}/${ACCOUNT}`, 'arn:aws:s3:::papers'];
+const KEY = keyArn();
+const ROOT = `${ACCOUNT}/${ACCOUNT}`;
+const BUCKET = 'arn:aws:s3:::papers';
 const FOREIGN_KEY = KEY.replace(ACCOUNT, '444455556666');
 const errorCode = 'AccessDeniedException';
 const own = { type: 'LockholmEvent', source: 'lockholm' } as const;
@@ -147,7 +149,8 @@ it('a list of objects that fits in one event is not numbered as a part', () => {
 });
 
 it('an event is refused if its members together exceed the size of a body', () => {
-  const [large, additionalEventData] = [{ text: 'x'.repeat(102_000) }, { text: 'x'.repeat(28_000) }];
+  const large = { text: 'x'.repeat(102_000) };
+  const additionalEventData = { text: 'x'.repeat(28_000) };
   const resource = 'x'.repeat(16_000);
   const members = { requestParameters: large, responseElements: large, additionalEventData };
   assert.throws(

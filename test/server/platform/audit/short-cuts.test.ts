@@ -11,7 +11,8 @@ import { SentBatches } from '../../../../src/server/platform/audit/journal/sent-
 test('a batch from the database counts as the node’s own only with the same bytes and MAC', (t) => {
   t.mock.method(performance, 'now', () => 0);
   const batch = (data: string, mac: string) => ({ data: Buffer.from(data), mac: Buffer.from(mac) });
-  const [sent, own] = [new SentBatches(), batch('events', 'mac')];
+  const sent = new SentBatches();
+  const own = batch('events', 'mac');
   const isOwn = (data: string, mac: string): boolean => {
     sent.add(own);
     return sent.recognise(batch(data, mac)).data === own.data;
@@ -32,7 +33,8 @@ test('after a slow write, lone writes leave the main thread for a while', {
   t.after(() => file.close());
   await using handle = await open(path);
   const inPool = t.mock.method(Object.getPrototypeOf(handle), 'write');
-  let [now, step] = [0, 0];
+  let now = 0;
+  let step = 0;
   t.mock.method(performance, 'now', () => (now += step));
   const counts: number[] = [];
   for (const [at, ms] of [0, 20, 20, 2000].entries()) {
@@ -46,7 +48,8 @@ test('after a slow write, lone writes leave the main thread for a while', {
 test('a node remembers all its batches until the leader should have numbered them', (t) => {
   const now = t.mock.method(performance, 'now', () => 0);
   const batch = (time: number) => ({ time, data: Buffer.from('events'), mac: Buffer.from(`${time}`) });
-  const [sent, own] = [new SentBatches(), [0, 1000, 2000].map(batch)];
+  const sent = new SentBatches();
+  const own = [0, 1000, 2000].map(batch);
   for (const each of own) {
     now.mock.mockImplementation(() => each.time);
     sent.recognise(batch(-1));

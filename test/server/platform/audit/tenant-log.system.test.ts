@@ -21,7 +21,8 @@ import { s3Caller } from '../../services/s3/s3-raw.ts';
 
 await requirePrograms('python-clients');
 
-const [ACME, RIVAL] = ['111111111111', '222222222222'];
+const ACME = '111111111111';
+const RIVAL = '222222222222';
 const folder = await mkdtemp(join(tmpdir(), 'lockholm-log-'));
 const server = await startServer();
 after(async () => {

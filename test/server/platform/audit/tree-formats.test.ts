@@ -137,7 +137,8 @@ test('a proof that is changed, cut or for another tree is refused', async () => 
   const tree = await build(21).open();
   const wrong = Buffer.alloc(32);
   for (const size of [4, 7, 21]) {
-    const [old, leaf] = [headAt(size), slice(size - 1, size)];
+    const old = headAt(size);
+    const leaf = slice(size - 1, size);
     const checks = [
       [await tree.proveConsistency(size), (proof: readonly Buffer[]) => verifyConsistency(old, tree, proof)],
       [

@@ -10,12 +10,14 @@ import { s3Caller } from '../../services/s3/s3-raw.ts';
 
 const server = await startServer();
 after(() => server.stop());
-const [call, s3] = [anyCaller(server), s3Caller(server)];
+const call = anyCaller(server);
+const s3 = s3Caller(server);
 const ACCOUNT = '000000000000';
 const IAM = `arn:aws:iam::${ACCOUNT}`;
 const ALL = { Effect: 'Allow', Action: '*', Resource: '*' };
 const TRUST = { Effect: 'Allow', Action: '*', Principal: { AWS: ACCOUNT } };
-const [RoleName, UserName] = ['app', 'app'];
+const RoleName = 'app';
+const UserName = 'app';
 
 succeeded(await s3('PUT', '/limits'));
 succeeded(await call('iam:CreateUser', { UserName }));

@@ -106,7 +106,8 @@ const inUrl: Send = async (to, signer, { host = 'localhost', time = now, added, 
 };
 
 const inForm: Send = async (to, signer, { host = 'localhost', time = now, added } = {}) => {
-  const [text, date] = ['the policy', amzDate(time)];
+  const text = 'the policy';
+  const date = amzDate(time);
   const scope = [date.slice(0, 8), region, 's3', 'aws4_request'];
   const signature = [...scope, text]
     .reduce(
@@ -133,7 +134,8 @@ const withVersion2: Send = (to, signer, { host = 'localhost', added } = {}) => {
   return to.authenticateV2(headOf({ host, ...added }), signed, region);
 };
 
-const [key, session] = [await userKey(), await roleSession()];
+const key = await userKey();
+const session = await roleSession();
 const ways = {
   'in a header': inHeader,
   'in a URL': inUrl,
@@ -146,7 +148,8 @@ for (const [way, send] of Object.entries(ways)) {
     describe(`a signature ${way}, ${mode}`, () => {
       test('identifies a user until the key is deactivated or the user is deleted', async () => {
         for (const end of ['deactivate', 'deleteUser'] as const) {
-          const [server, signer] = [create(), await userKey()];
+          const server = create();
+          const signer = await userKey();
           assert.equal((await send(server, signer)).arn, signer.arn);
           await signer[end]();
           await assert.rejects(send(server, signer), UNRECOGNIZED);
@@ -154,7 +157,8 @@ for (const [way, send] of Object.entries(ways)) {
       });
 
       test('identifies a session until its role is deleted', async () => {
-        const [server, signer] = [create(), await roleSession()];
+        const server = create();
+        const signer = await roleSession();
         assert.equal((await send(server, signer)).arn, signer.arn);
         await signer.deleteRole();
         await assert.rejects(send(server, signer), UNRECOGNIZED);

@@ -29,7 +29,8 @@ import { accessKeyId, account, openWorld } from './world.ts';
 test('a user who is renamed during a lookup is not found under the old name', async (t) => {
   const { rows, close } = await openWorld({});
   t.after(close);
-  const [reader, writer] = [new Directory(rows), new Directory(rows)];
+  const reader = new Directory(rows);
+  const writer = new Directory(rows);
   await rows.commit((await writer.create('user', { account: FIRST_ACCOUNT, name: 'old' } as User)).change);
   const user = await writer.require(FIRST_ACCOUNT, 'user', 'old');
   reader.byId = async (kind, id) => {
@@ -80,7 +81,8 @@ describe('names, ARNs and unique ids', async () => {
   const { rows, close } = await openWorld();
   after(close);
   const directory = new Directory(rows);
-  const [IAM, STS] = [`arn:aws:iam::${account}`, `arn:aws:sts::${account}`];
+  const IAM = `arn:aws:iam::${account}`;
+  const STS = `arn:aws:sts::${account}`;
   const ann = await createEntity(rows, 'user', 'ann', { path: '/team/' });
   const app = await createEntity(rows, 'role', 'app');
   const read = await createEntity(rows, 'policy', 'read', {

@@ -84,7 +84,8 @@ test('a policy that is attached while the others load applies', async () => {
 });
 
 test('compiling the policies of a caller yields to the event loop', async (t) => {
-  let [now, hasYielded] = [0, false];
+  let now = 0;
+  let hasYielded = false;
   const began = performance.now();
   t.mock.method(performance, 'now', () => began + 10 * now++);
   setImmediate(() => {

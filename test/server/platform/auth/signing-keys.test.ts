@@ -32,7 +32,8 @@ describe('the daily cache of signing keys', () => {
   test('covers presigned URLs too', async () => {
     const policy = { path: 'encoded-once', presigned: true } as const;
     verifier = new SigV4Verifier(world, new Map([['s3', policy]]));
-    const [region, host] = ['us-east-1', 'localhost'];
+    const region = 'us-east-1';
+    const host = 'localhost';
     const path = `/bucket/key?X-Amz-Date=${amzDate(world.clock.ms)}`;
     const signed = (secretAccessKey: string) =>
       aws4.sign(

@@ -38,7 +38,8 @@ const METADATA = 'value-of-the-metadata';
 const PLAINTEXT = 'the plaintext of the merger ';
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-objects-'));
-const [data, repository] = [join(cwd, 'data'), join(cwd, 'repository')];
+const data = join(cwd, 'data');
+const repository = join(cwd, 'repository');
 const store = await startSeaweedFs();
 const proxy = await startFaultyProxy(store.endpoint);
 proxy.choose = () => undefined;

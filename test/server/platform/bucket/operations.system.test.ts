@@ -19,7 +19,8 @@ await requirePrograms('age', 'tar');
 const store = await startLockholmStore();
 const proxy = await startFaultyProxy(store.endpoint);
 proxy.choose = () => undefined;
-const [repository, first] = [store.newPrefix(), store.newPrefix()];
+const repository = store.newPrefix();
+const first = store.newPrefix();
 const objectsIn = (place: BucketSettings) => [
   ...['--objects', place.url],
   ...bucketFlags('objects', { ...place, endpoint: proxy.endpoint }),
@@ -48,7 +49,8 @@ const isDisputed = async () =>
 
 test('objects are readable after `rekey` and `storage erase`, without their earlier key', async () => {
   const newKey = async (): Promise<string> => (await kms('CreateKey')).KeyMetadata.Arn;
-  const [earlier, later] = [await newKey(), await newKey()];
+  const earlier = await newKey();
+  const later = await newKey();
   const headers = {
     'x-amz-server-side-encryption': 'aws:kms',
     'x-amz-server-side-encryption-aws-kms-key-id': earlier,
@@ -97,8 +99,13 @@ test('a legal order waits for the end of an outage, and then has all content', a
     .toString()
     .trim();
   const { OrderId } = await site.operator<{ OrderId: string }>('OpenOrder', {
-    ...{ AccountId: FIRST_ACCOUNT, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-    ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://files'] },
+    AccountId: FIRST_ACCOUNT,
+    Authority: 'Example Court',
+    Law: 'US',
+    Basis: 'a warrant',
+    DocumentHash: '0'.repeat(64),
+    Recipient,
+    Scope: ['s3://files'],
   });
   // One more failure than the client of the bucket retries.
   let failures = 9;

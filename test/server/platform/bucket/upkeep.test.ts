@@ -152,7 +152,8 @@ test('a failover that loses the last renewal causes no dispute, even if leaders 
 test('an original that returns after its copy has run for hours stops the deletions of both', async (t) => {
   const { ownership, restart, keepClaim } = await setUp(t);
   await ownership.renew(HOUR_MS);
-  const [asOriginal, copy] = [await keepClaim(), restart()];
+  const asOriginal = await keepClaim();
+  const copy = restart();
   for (const hour of [2, 3]) await copy.renew(hour * HOUR_MS);
   const asCopy = await keepClaim();
   await asOriginal();

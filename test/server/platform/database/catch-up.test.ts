@@ -11,11 +11,10 @@ test('a refresh never joins a read of the feed that began before it', async (t) 
   const { store, destroy } = await temporaryStore();
   t.after(destroy);
   const table = untypedTable('key');
-  const [mine, other] = [
-    await openRows(store, new HmacAuthenticator()),
-    await openRows(store, new HmacAuthenticator()),
-  ];
-  const [answered, delivered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const mine = await openRows(store, new HmacAuthenticator());
+  const other = await openRows(store, new HmacAuthenticator());
+  const answered = Promise.withResolvers<void>();
+  const delivered = Promise.withResolvers<void>();
   const position = store.position.bind(store);
   store.position = async () => {
     const found = await position();

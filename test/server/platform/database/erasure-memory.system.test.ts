@@ -16,7 +16,8 @@ test('an erasure needs far less memory than the store has bytes, and leaves no f
     const row = (i: number) => ({ table: 'key', id: `${mib}/${i}`, version: 1, content, mac: Buffer.of() });
     await store.commit({ put: Array.from({ length: 16 }, (_, i) => row(i)) });
   }
-  const [before, files] = [process.memoryUsage.rss(), readdirSync(dirname(file))];
+  const before = process.memoryUsage.rss();
+  const files = readdirSync(dirname(file));
   assert.equal(await store.erase(), 'erased');
   const grown = (process.resourceUsage().maxRSS * 1024 - before) / MIB;
   t.diagnostic(`the peak was ${Math.round(grown)} MiB above the memory before`);

@@ -9,7 +9,8 @@ import { defineTable, joinChanges, untypedTable } from '../../../../src/server/p
 import { isCode, type OpenStore } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 
-const [A, B] = ['111122223333', '444455556666'];
+const A = '111122223333';
+const B = '444455556666';
 const notes = defineTable<object>({ ...untypedTable('note'), charges: toAccountOfId });
 const buckets = defineTable<{ readonly account: string }>({
   ...untypedTable('bucket'),

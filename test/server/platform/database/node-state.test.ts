@@ -141,7 +141,8 @@ test('the late answer to a commit does not hide a later change by another node',
 });
 
 test('a slow read does not hide a grant that another node has created meanwhile', async () => {
-  const [read, answer] = [Promise.withResolvers<[string, string]>(), Promise.withResolvers<void>()];
+  const read = Promise.withResolvers<[string, string]>();
+  const answer = Promise.withResolvers<void>();
   const slow = withCommit(store, (change) => store.commit(change));
   slow.get = async (table, id) => {
     const row = await store.get(table, id);
@@ -173,11 +174,9 @@ test('a call reads an object again if its catch-up shows that another node has r
 });
 
 test('a key has the alias that another node has just moved to it', async () => {
-  const [place, prefix, name] = [
-    { account: ACCOUNT, region: REGION as Region },
-    `${ACCOUNT}/${REGION}/`,
-    'alias/moved',
-  ];
+  const place = { account: ACCOUNT, region: REGION as Region };
+  const prefix = `${ACCOUNT}/${REGION}/`;
+  const name = 'alias/moved';
   await overwriteRow(other, 'alias', prefix + name, { name, target: 'first' });
   const aliases = new Aliases(await newNode());
   await aliases.find(place, name as AliasName);

@@ -153,7 +153,8 @@ async function loseCommitsOf(work: () => Promise<unknown>): Promise<void> {
 
 test('after a restart nothing passes the gate, and then only the nodes that have checked the database write', async (t) => {
   const url = await postgres.createDatabase();
-  const [checking, sleeping] = [await open(t, url), await open(t, url)];
+  const checking = await open(t, url);
+  const sleeping = await open(t, url);
   await checking.commit({ put: [row('kept')] });
   opensGate(sleeping);
   await loseCommitsOf(() => sleeping.commit({ put: [row('lost')] }));
@@ -203,7 +204,8 @@ test('a standby is not read until it is promoted', async (t) => {
 
 test('a node that slept through the pruning of the feed must drop its cache, and continues', async (t) => {
   const url = await postgres.createDatabase();
-  const [sleeper, writer] = [await open(t, url), await open(t, url, { keepChanges: 10 })];
+  const sleeper = await open(t, url);
+  const writer = await open(t, url, { keepChanges: 10 });
   await Promise.all(Array.from({ length: 1000 }, (_, i) => writer.commit({ put: [row(`r/${i}`)] })));
   await assert.rejects(sleeper.changes('0', 10), isCode('pruned'));
   assert.equal(await sleeper.position(), '1000');
@@ -212,7 +214,8 @@ test('a node that slept through the pruning of the feed must drop its cache, and
 
 test('a node neither reads nor writes under another schema', async (t) => {
   const url = await postgres.createDatabase();
-  const [reader, writer] = [await open(t, url), await open(t, url)];
+  const reader = await open(t, url);
+  const writer = await open(t, url);
   await sql(url, 'UPDATE lockholm.head SET schema = schema + 1');
   await assert.rejects(reader.position(), isCode('newer-schema'));
   await assert.rejects(writer.commit({ put: [row('a')] }), isCode('newer-schema'));
@@ -284,7 +287,8 @@ test('TLS verifies the authority and the name of the server', async (t) => {
         stdio: 'pipe',
       }),
     );
-  const [own, other] = [certificate('own.pem'), certificate('other.pem')];
+  const own = certificate('own.pem');
+  const other = certificate('other.pem');
   await postgres.stop();
   await postgres.start({ ssl: 'on', ssl_cert_file: own, ssl_key_file: own });
 
@@ -353,7 +357,8 @@ test("a copy of the database stays away from a host after it has pruned the host
 
 test('of two restores that both found the database empty, the second is refused', async (t) => {
   const url = await postgres.createDatabase();
-  const [one, other] = [await open(t, url), await open(t, url)];
+  const one = await open(t, url);
+  const other = await open(t, url);
   const cutOf = (id: string) => {
     const pages = [[row(id)]];
     return { position: '1', next: async () => pages.pop() ?? [] } as unknown as StoreCut;

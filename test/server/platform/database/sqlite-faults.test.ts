@@ -25,7 +25,8 @@ import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts
 import { row } from './fixtures.ts';
 import { temporaryFolder } from './temporary.ts';
 
-const [SQLITE_IOERR, SQLITE_FULL] = [10, 13];
+const SQLITE_IOERR = 10;
+const SQLITE_FULL = 13;
 
 async function newPath(t: TestContext): Promise<string> {
   const { path, remove } = await temporaryFolder();

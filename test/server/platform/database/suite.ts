@@ -39,7 +39,9 @@ function versions(store: () => Store): void {
   });
 
   it('replaces a MAC without a new version, unless the row has another one by then', async () => {
-    const [replaces, other, mac] = [Buffer.of(1), Buffer.of(2), Buffer.of(3)];
+    const replaces = Buffer.of(1);
+    const other = Buffer.of(2);
+    const mac = Buffer.of(3);
     await store().commit({
       put: [
         { ...row('a'), mac: replaces },

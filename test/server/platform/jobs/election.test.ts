@@ -200,7 +200,8 @@ test('a node with the keys of an earlier seal cannot commit', async (t) => {
       fenceSeal(store, () => generation),
       authenticator,
     );
-  const [earlier, later] = [await rowsOf(1), await rowsOf(2)];
+  const earlier = await rowsOf(1);
+  const later = await rowsOf(2);
   await earlier.commit(write('before'));
   for (let i = 0; i < 2; i++) await endGeneration(a.rows, 1);
   await assert.rejects(earlier.commit(write('after')), { code: 'unavailable', message: /seal was rotated/ });

@@ -14,7 +14,11 @@ async function setUp(t: TestContext, concurrency: number, run: JobHandler['run']
   const rows = await openRows(opened.store, new HmacAuthenticator());
   const handler = { destructive: false, run };
   const runner = new JobRunner({
-    ...{ rows, concurrency, clock: { now: () => NOW }, log: () => undefined, owner: 'front' },
+    rows,
+    concurrency,
+    clock: { now: () => NOW },
+    log: () => undefined,
+    owner: 'front',
     handlers: { work: handler, other: handler },
     guard: new ClockGuard({ rows, lastTime: () => NOW }),
   });
@@ -44,7 +48,8 @@ test('the jobs of accounts take turns, however many one of them has', async (t) 
 });
 
 test('the jobs of one account leave a slot to the others', async (t) => {
-  const [stalled, ran] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const stalled = Promise.withResolvers<void>();
+  const ran = Promise.withResolvers<void>();
   const { runner, plan } = await setUp(t, 4, async ({ id }) =>
     id === 'a' ? stalled.promise : ran.resolve(),
   );

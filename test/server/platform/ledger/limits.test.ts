@@ -22,7 +22,8 @@ import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 
 const MIB = 1024 * 1024;
-const [A, B] = ['111122223333', '444455556666'];
+const A = '111122223333';
+const B = '444455556666';
 /** The part of the reserve of a 1 GiB disk that rows cannot take. */
 const FLOOR = 48 * MIB;
 
@@ -163,7 +164,8 @@ async function openVolumes(t: TestContext, ledger: Ledger) {
   };
 }
 
-const [NO_HOLE, ENOSPC] = [2, 28];
+const NO_HOLE = 2;
+const ENOSPC = 28;
 const fill = async (nbd: NbdClient, blocks: number) =>
   (await nbd.request(WRITE_ZEROES, 0, blocks * BLOCK_SIZE, NO_HOLE)).error;
 
@@ -206,7 +208,8 @@ test('a block is charged to its writer until no image has it, also in a shared p
   await restart();
   assert.deepEqual(await countBlocks(), [3, 7]);
 
-  const [{ volumeHost }, writer] = [parts, await writerOf(parts, B)];
+  const { volumeHost } = parts;
+  const writer = await writerOf(parts, B);
   const overShare = { code: 'over-share', message: /default storage limit\. It holds \d+ bytes/ };
   await volumeHost.call('create', { id: 'c', pool: 'c', size: 64 * MIB, encrypted: false });
   await assert.rejects(

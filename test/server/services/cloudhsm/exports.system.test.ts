@@ -92,7 +92,8 @@ test('each export of a key is recorded once, whatever its wrapping key', async (
 });
 
 test('an unwrapped key is recorded once, without a request', async () => {
-  const [key, aes] = [await make('data'), await make('wrap')];
+  const key = await make('data');
+  const aes = await make('wrap');
   const by = { wrappingHandle: aes.handle, mechanism: wrapMechanisms.indexOf('AES_KW') };
   const { wrapped } = await alice.call('wrapKey', { handle: key.handle, ...by });
   await hsm.parts.host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
@@ -109,7 +110,8 @@ test('an unwrapped key is recorded once, without a request', async () => {
 });
 
 test('the HSM is told which receipts it may free, but only after they are recorded', async (t) => {
-  const [key, aes] = [await make('data'), await make('wrap')];
+  const key = await make('data');
+  const aes = await make('wrap');
   const { host } = hsm.parts;
   const call = host.call.bind(host) as (name: string, request: object) => Promise<unknown>;
   const recordedAtTheTime = new Set<number>();
@@ -127,7 +129,8 @@ test('the HSM is told which receipts it may free, but only after they are record
 });
 
 test('exports are recorded without a request, and before the HSM is removed', async () => {
-  const [key, aes] = [await make('data'), await make('wrap')];
+  const key = await make('data');
+  const aes = await make('wrap');
   const hsmId = (await stored()).hsms[0]?.id ?? '';
   const first = await wrap(key.handle, aes.handle, 'AES_KW');
   await hsm.parts.host.call('describe', { hsmId });
@@ -145,7 +148,8 @@ test('exports are recorded without a request, and before the HSM is removed', as
 test('exports are recorded even if the HSM is erased at once', async () => {
   alice.close();
   await begin();
-  const [key, aes] = [await make('data'), await make('wrap')];
+  const key = await make('data');
+  const aes = await make('wrap');
   const { address, id: hsmId } = assertDefined((await stored()).hsms[0], 'HSM');
   const trust = { anchor: ca.certificate, clusterId: id, allowLocked: false };
   const admin = await HsmConnection.connect({ address: { host: address, port: HSM_PORT }, trust });
@@ -164,7 +168,9 @@ test('exports are recorded even if the HSM is erased at once', async () => {
 
 test('exports are complete if the host ends while the last HSM is removed', async (t) => {
   const { host } = hsm.parts;
-  const [call, state, status] = [host.call.bind(host), host.state.bind(host), host.status.bind(host)];
+  const call = host.call.bind(host);
+  const state = host.state.bind(host);
+  const status = host.status.bind(host);
   for (const last of ['backup', 'remove'] as const) {
     alice.close();
     await begin();
@@ -194,7 +200,8 @@ test('a removed receipt of which the server has no record makes the exports unkn
   await hsm.call('DeleteCluster', { ClusterId: id });
   await hsm.runJobs();
   await begin();
-  const [key, aes] = [await make('data'), await make('wrap')];
+  const key = await make('data');
+  const aes = await make('wrap');
   const cluster = await stored();
   let hash = await wrap(key.handle, aes.handle, 'AES_KW');
   await waitFor('the record', () => recordExports(cluster, hsm.parts).catch(() => undefined));

@@ -82,7 +82,8 @@ test("a backup's hash has the size of a hash", async (t) => {
 });
 
 test('copies of a key in one page are recorded once', async (t) => {
-  const [receipt, key] = [signed(), unwrappedKey()];
+  const receipt = signed();
+  const key = unwrappedKey();
   const { record, recorded } = await start(t, listing([receipt, receipt], [key, { ...key, handle: hex(8) }]));
   assert.deepEqual([await record(), await recorded()], [true, 2]);
 });
@@ -155,7 +156,8 @@ test('a question that the machine does not answer fails after 15 seconds', async
 
 test('the server stops without an answer of the machine', async (t) => {
   stopTime(t);
-  const [run, stopped] = [t.mock.fn(never), t.mock.fn()];
+  const run = t.mock.fn(never);
+  const stopped = t.mock.fn();
   const { lead, reconciler } = await start(t, { run });
   lead();
   await waitFor('the request', async () => run.mock.callCount() > 0);
@@ -223,7 +225,8 @@ test("the machine's errors do not fill the log", async (t) => {
 });
 
 test("a receipt counts only for a cluster of the same family, and as its account's claim", async (t) => {
-  const [id, wrapped] = ['cluster-bbbbbbbbbbb', hex(32)];
+  const id = 'cluster-bbbbbbbbbbb';
+  const wrapped = hex(32);
   const { parts, record } = await start(
     t,
     listing([signed(statementOf({ clusterId: id, wrapped }), certificateIn(id))]),
@@ -256,7 +259,8 @@ test('reports do not wait for a slow machine, and ask it once at a time until it
   const answer = Promise.withResolvers<void>();
   const exports = t.mock.fn(() => answer.promise.then(() => ({ exports: [] })));
   const { parts, stored } = await start(t, { exports });
-  const [readings, { value: cluster }] = [new ReportReadings(parts, 200), await stored()];
+  const readings = new ReportReadings(parts, 200);
+  const { value: cluster } = await stored();
   assert.equal(await readings.read(cluster), false);
   await waitFor('the question', async () => exports.mock.callCount() > 0);
   assert.equal(await Promise.race([readings.read(cluster), turn('waiting')]), false);

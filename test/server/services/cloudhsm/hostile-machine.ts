@@ -30,9 +30,13 @@ import { overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../../platform/database/temporary.ts';
 
-export const [clusterId, hsmId, SECOND] = ['cluster-aaaaaaaaaaa', 'hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];
+export const clusterId = 'cluster-aaaaaaaaaaa';
+export const hsmId = 'hsm-aaaaaaaaaaa';
+export const SECOND = 'hsm-bbbbbbbbbbb';
 const MACHINE = 'machine_own';
-const [ca, clusterKey, hsmKey] = [makeCustomerCa(), newKey(), newKey()];
+const ca = makeCustomerCa();
+const clusterKey = newKey();
+const hsmKey = newKey();
 const clusterCertificate = ca.sign(signingRequest(clusterKey, clusterId));
 export const certificateIn = (id: string) =>
   hsmCertificate(hsmKey, { clusterId: id, hsmId }, 'active', clusterKey, clusterCertificate);
@@ -108,7 +112,8 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
   const disk = { bytes: 2 ** 30, files: 1000, total: 2 ** 30 };
   const space = new RowSpace({ free: () => ({ ...disk }), reusable: async () => 0 });
   const ledger = new Ledger({ store, rows, space, hasContentOnDisk: true, ownerOf: () => undefined });
-  const [append, warn] = [t.mock.fn(), t.mock.fn()];
+  const append = t.mock.fn();
+  const warn = t.mock.fn();
   const common = { rows, ledger, clock: Date, journal: { append } as unknown as Journal };
   const client = new HostClient({
     requestPair: () => undefined,

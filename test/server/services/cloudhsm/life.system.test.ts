@@ -58,7 +58,8 @@ test('a second HSM waits for approval, then has the same users and keys', async 
   const admin = await user.login(id, first);
   await admin.call('createUser', { ...ALICE, role: 1 });
   second = await user.join(id, first);
-  const [alice, other] = [await user.login(id, first, ALICE), await user.login(id, second, ALICE)];
+  const alice = await user.login(id, first, ALICE);
+  const other = await user.login(id, second, ALICE);
   const { key } = await alice.call('generateKey', { label: 'k', usage: 0, extractable: false });
   const { key: same } = await other.call('describeKey', { handle: key.handle });
   assert.equal(same.lineage, key.lineage);

@@ -84,7 +84,8 @@ test('HSMs that were being created at a kill are created after the restart', asy
 
 test('an HSM with older files halts with a reason, and recovers with the right ones', async () => {
   await server.stop();
-  const [before, now] = [join(folder, 'before'), join(folder, 'now')];
+  const before = join(folder, 'before');
+  const now = join(folder, 'now');
   cpSync(filesOfHsm(), before, { recursive: true });
   await startAgain();
   await user.hsmReaches(id, hsm, 'ACTIVE');
@@ -103,7 +104,8 @@ test('an HSM with older files halts with a reason, and recovers with the right o
 
 test('an HSM without its files does not start with an empty store', async () => {
   await server.stop();
-  const [files, kept] = [filesOfHsm(), join(folder, 'taken-away')];
+  const files = filesOfHsm();
+  const kept = join(folder, 'taken-away');
   renameSync(files, kept);
   await startAgain();
   await user.hsmReaches(id, hsm, 'DEGRADED', /files are missing/);

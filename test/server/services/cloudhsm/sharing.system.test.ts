@@ -14,7 +14,9 @@ const west = { region: 'us-west-2' };
 let server: RunningServer;
 let user: HsmUser;
 let guest: RawOptions;
-let [cluster, BackupId, ResourceArn] = ['', '', ''];
+let cluster = '';
+let BackupId = '';
+let ResourceArn = '';
 
 // biome-ignore lint/suspicious/noExplicitAny: outputs are looked at member by member
 async function call(operation: string, input: object, as: RawOptions = {}): Promise<any> {
@@ -58,7 +60,8 @@ before(async () => {
   const made = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
   cluster = made.id;
   await user.readyBackups(cluster, 1);
-  const [admin, alice] = [await user.login(cluster, made.hsm), { user: 'alice', password: 'alice-password' }];
+  const admin = await user.login(cluster, made.hsm);
+  const alice = { user: 'alice', password: 'alice-password' };
   await admin.call('createUser', { ...alice, role: 1 });
   await (await user.login(cluster, made.hsm, alice)).call('generateKey', {
     label: 'k',
@@ -98,7 +101,8 @@ test('a copy has the tags of its source, restores in its Region, and is a place 
 });
 
 test('a Deny by Region stops a copy into it', async () => {
-  const [api, copier] = [anyCaller(server), { UserName: 'copier', PolicyName: 'most' }];
+  const api = anyCaller(server);
+  const copier = { UserName: 'copier', PolicyName: 'most' };
   const Condition = { StringEquals: { 'aws:RequestedRegion': west.region } };
   const PolicyDocument = policyOf(
     { Effect: 'Allow', Action: 'cloudhsm:*', Resource: '*' },

@@ -74,7 +74,8 @@ test('after a disaster, a volume returns detached and as it was at one instant o
 });
 
 test('if the newest capture is incomplete, a restore takes the one before it', async () => {
-  const [known, before] = [await blocksIn('repo'), (await site.restore('before')).volumeTimes];
+  const known = await blocksIn('repo');
+  const before = (await site.restore('before')).volumeTimes;
   using disk = await site.attach(volume);
   await disk.write(0, blockOf('next'));
   assert.equal((await lockholm(['backup', 'create', path('lone'), '--data', path('data')])).code, 0);
@@ -88,7 +89,8 @@ test('a forged block is not restored, and pruning erases the blocks of a deleted
   const SnapshotId = await ebs.upload({ 0: 'open' });
   await site.operator('PruneBackup');
   assert.equal((await lockholm(['backup', 'create', path('forged'), '--data', path('data')])).code, 0);
-  const [name, forged] = [copyName(blockPath(hash('sha256', blockOf('open'), 'hex'))), blockOf('evil')];
+  const name = copyName(blockPath(hash('sha256', blockOf('open'), 'hex')));
+  const forged = blockOf('evil');
   assert.ok((await blocksIn('repo')).includes(name));
   await writeFile(path(`forged/${name}`), [
     forged,

@@ -205,8 +205,13 @@ test('a legal order lists volumes and snapshots', async (t) => {
   const Recipient = await identityToRecipient(identity);
   const open = (...Scope: readonly string[]) =>
     site.operator<{ OrderId: string }>('OpenOrder', {
-      ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-      ...{ DocumentHash: '0'.repeat(64), Recipient, Scope },
+      AccountId: '000000000000',
+      Authority: 'Example Court',
+      Law: 'US',
+      Basis: 'a warrant',
+      DocumentHash: '0'.repeat(64),
+      Recipient,
+      Scope,
     });
   const snapshotArn = (id: string): string => `arn:aws:ec2:us-east-1::snapshot/${id}`;
   const { OrderId } = await open(

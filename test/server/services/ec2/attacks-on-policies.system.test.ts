@@ -23,7 +23,8 @@ import {
 test('a Deny sees a new volume or snapshot as it will be', async () => {
   const large = await ebs.upload({}, { VolumeSize: 5 });
   await site.kms('CreateAlias', { AliasName: 'alias/other-name', TargetKeyId: KmsKeyId });
-  const [VolumeId, one] = [await site.newVolume(), { ...ZONE, Size: 1 }];
+  const VolumeId = await site.newVolume();
+  const one = { ...ZONE, Size: 1 };
   const clear = { Bool: { 'ec2:Encrypted': false } };
   const cases: [action: string, condition: object, ...inputs: object[]][] = [
     ['CreateVolume', clear, one, { ...ZONE, SnapshotId: large }],

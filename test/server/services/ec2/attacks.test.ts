@@ -116,7 +116,8 @@ test('two nodes cannot both take the last attachment of an account', async (t) =
   const reserve = () => new Attachments({ rows } as unknown as Ec2).reserve('000000000000');
   const take = (slot: string) => slotTable.insert(slot, { volumeId: '' });
   await rows.commit(joinChanges(Array.from({ length: 127 }, (_, index) => take(`000000000000/${index}`))));
-  const [first, second] = [await reserve(), await reserve()];
+  const first = await reserve();
+  const second = await reserve();
   await rows.commit(take(first.slot));
   await assert.rejects(rows.commit(take(second.slot)), { code: 'conflict' });
   await assert.rejects(reserve(), { code: 'AttachmentLimitExceeded' });

@@ -204,7 +204,8 @@ test('a socket is replaced only if its process is gone, and errors say what to d
 });
 
 test('a server with a trusted certificate instead of the key is refused', async () => {
-  const [key, cert] = [site.path('key.pem'), site.path('cert.pem')];
+  const key = site.path('key.pem');
+  const cert = site.path('cert.pem');
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1,DNS:localhost'];
   await run(
     'openssl',

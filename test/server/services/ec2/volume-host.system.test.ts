@@ -101,7 +101,8 @@ function clientOf(node: TestServer) {
       element(await call('ec2:DescribeVolumeStatus', { 'VolumeId.1': id }), 'status'),
   };
 }
-const [a, b] = [clientOf(cluster.nodes[0] ?? assert.fail()), clientOf(cluster.nodes[1] ?? assert.fail())];
+const a = clientOf(cluster.nodes[0] ?? assert.fail());
+const b = clientOf(cluster.nodes[1] ?? assert.fail());
 await until(async () => (await a.leads()) || b.leads());
 const [leader, follower] = (await a.leads()) ? [a, b] : [b, a];
 const volume = await a.newVolume({ Encrypted: true });
@@ -140,8 +141,10 @@ test('writers of one block on two nodes leave the content whose checksum complet
     const guess = indexes.map((index) => fills[(choice >> index) & 1] ?? '');
     const digests = guess.map((fill) => hash('sha256', blockOf(fill), 'buffer'));
     const { status } = await b.ebs.send('CompleteSnapshot', {
-      ...{ SnapshotId, ChangedBlocksCount: indexes.length },
-      ...{ Checksum: hash('sha256', Buffer.concat(digests), 'base64'), ChecksumAlgorithm: 'SHA256' },
+      SnapshotId,
+      ChangedBlocksCount: indexes.length,
+      Checksum: hash('sha256', Buffer.concat(digests), 'base64'),
+      ChecksumAlgorithm: 'SHA256',
     });
     if (status < 300) return assert.deepEqual(Object.values(await a.ebs.read(SnapshotId)), guess);
   }
@@ -152,7 +155,8 @@ test('the custody report counts the machine of the host, for volumes and their k
   const level = async (Subject: string) =>
     (await follower.operator<{ Level: string }>('AskCustody', { Who: 'landlord', Subject })).Level;
   const newKey = async (): Promise<string> => JSON.parse(await a.call('kms:CreateKey', {})).KeyMetadata.Arn;
-  const [unused, KmsKeyId] = [await newKey(), await newKey()];
+  const unused = await newKey();
+  const KmsKeyId = await newKey();
   const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
   // The host never has the KMS key, and has a volume's data key only while the volume is attached.
   assert.deepEqual(await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], level), [
@@ -234,8 +238,12 @@ test('a legal order reads a volume through the host', {
   const { data } = follower.node;
   await establishCustodians(data);
   const order = await follower.operator<{ OrderId: string }>('OpenOrder', {
-    ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-    ...{ DocumentHash: '0'.repeat(64), Recipient: await identityToRecipient(await generateIdentity()) },
+    AccountId: '000000000000',
+    Authority: 'Example Court',
+    Law: 'US',
+    Basis: 'a warrant',
+    DocumentHash: '0'.repeat(64),
+    Recipient: await identityToRecipient(await generateIdentity()),
     Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
   });
   await runApproved(data, 'ProduceOrder', order);

@@ -153,7 +153,8 @@ for (const [operation, first] of [
     `${operation} while its key is destroyed leaves no alias behind`,
     needsOneServer('replaces a method of one node'),
     async () => {
-      const [KeyId, other] = [await newKey(), await newKey()];
+      const KeyId = await newKey();
+      const other = await newKey();
       const AliasName = `alias/late-${operation}`;
       if (first !== undefined) await kms.call(first, { AliasName, TargetKeyId: other });
       const { aliases } = kms.kms;

@@ -183,7 +183,8 @@ test('material that fails to unwrap or has the wrong size is refused, and the to
 });
 
 test('an import token is valid for one key, one day and one import', async () => {
-  const [a, b] = [await emptyKey(), await emptyKey()];
+  const a = await emptyKey();
+  const b = await emptyKey();
   const material = randomBytes(32);
   const first = await request(a.KeyId, material);
   const second = await request(a.KeyId, material);
@@ -229,7 +230,8 @@ test('only one of two concurrent imports with the same token succeeds', async ()
 
 test('the same material has another id in another key', async () => {
   const material = randomBytes(32);
-  const [a, b] = [await emptyKey(), await emptyKey()];
+  const a = await emptyKey();
+  const b = await emptyKey();
   const ids = [await importInto(a.KeyId, material), await importInto(b.KeyId, material)].map(
     ({ KeyMaterialId }) => KeyMaterialId,
   );

@@ -62,7 +62,8 @@ test('an imported HMAC key can have up to 128 bytes', async () => {
 });
 
 test('a service can be the GranteePrincipal and RetiringPrincipal, and other accounts do not see its grants', async () => {
-  const [GranteePrincipal, RetiringPrincipal] = ['logs.eu-west-1.amazonaws.com', 'rds.amazonaws.com'];
+  const GranteePrincipal = 'logs.eu-west-1.amazonaws.com';
+  const RetiringPrincipal = 'rds.amazonaws.com';
   await kms.call('CreateGrant', { KeyId, GranteePrincipal, RetiringPrincipal, Operations: ['Decrypt'] });
   const [grant] = (await kms.call('ListGrants', { KeyId, GranteePrincipal })).Grants;
   assert.partialDeepStrictEqual(grant, { GranteePrincipal, RetiringPrincipal });

@@ -17,7 +17,8 @@ const accountRegion = { account: ACCOUNT, region: REGION };
 
 test("an account's keys with the same material are found by fingerprint, without duplicates", async () => {
   const material = randomBytes(32);
-  const [a, b] = [await emptyKey(), await emptyKey()];
+  const a = await emptyKey();
+  const b = await emptyKey();
   const one = await importInto(a.KeyId, material);
   const two = await importInto(b.KeyId, material);
   await importInto(a.KeyId, material);

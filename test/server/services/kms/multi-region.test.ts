@@ -69,7 +69,8 @@ test('related keys list each other, and share only their key material', async ()
     Tags: [{ TagKey: 'of', TagValue: 'replica' }],
   });
   assert.deepEqual(made.ReplicaTags, [{ TagKey: 'of', TagValue: 'replica' }]);
-  const [primary, replica] = [await describe(HOME, KeyId), await describe(OTHER, KeyId)];
+  const primary = await describe(HOME, KeyId);
+  const replica = await describe(OTHER, KeyId);
   assert.equal(replica.KeyState, 'Enabled');
   assert.equal(replica.CurrentKeyMaterialId, primary.CurrentKeyMaterialId);
   assert.deepEqual([primary.Description, replica.Description], ['primary', 'replica']);
@@ -99,7 +100,8 @@ test('a custom id must have the multi-Region format, and does not make separate 
     MultiRegion,
     Tags: [{ TagKey: '_custom_id_', TagValue }],
   });
-  const [uuid, KeyId] = ['12345678-1234-4234-8234-123456789012', `mrk-${'12'.repeat(16)}`];
+  const uuid = '12345678-1234-4234-8234-123456789012';
+  const KeyId = `mrk-${'12'.repeat(16)}`;
   for (const input of [created(true, uuid), created(false, KeyId)])
     assert.equal((await at(HOME).error('CreateKey', input)).code, 'UnsupportedOperationException');
   await call(HOME, 'CreateKey', created(true, KeyId));
@@ -132,7 +134,8 @@ test('the rotation of the primary key reaches its replicas, whatever their state
   await runJobs();
   await call(OTHER, 'EnableKey', { KeyId });
   await runJobs();
-  const [primary, replica] = [await describe(HOME, KeyId), await describe(OTHER, KeyId)];
+  const primary = await describe(HOME, KeyId);
+  const replica = await describe(OTHER, KeyId);
   assert.equal(replica.CurrentKeyMaterialId, primary.CurrentKeyMaterialId);
   assert.equal((await call(OTHER, 'ListKeyRotations', { KeyId })).Rotations.length, 1);
   await decrypts(HOME, old);
@@ -222,7 +225,8 @@ test('a primary key is deleted after its replicas', async () => {
 test('imported key material is imported into each related key, and new material into the primary first', async () => {
   const home = importing(() => at(HOME));
   const other = importing(() => at(OTHER));
-  const [first, second] = [randomBytes(32), randomBytes(32)];
+  const first = randomBytes(32);
+  const second = randomBytes(32);
   const { KeyId } = await home.emptyKey({ MultiRegion: true });
   assert.equal(
     (await at(HOME).error('ReplicateKey', { KeyId, ReplicaRegion: OTHER })).code,
@@ -261,7 +265,8 @@ test('imported key material is imported into each related key, and new material 
 test('new material deleted before its rotation is removed from replicas too', async () => {
   const home = importing(() => at(HOME));
   const other = importing(() => at(OTHER));
-  const [first, second] = [randomBytes(32), randomBytes(32)];
+  const first = randomBytes(32);
+  const second = randomBytes(32);
   const { KeyId } = await home.emptyKey({ MultiRegion: true });
   await home.importInto(KeyId, first);
   await call(HOME, 'ReplicateKey', { KeyId, ReplicaRegion: OTHER });

@@ -86,7 +86,8 @@ describe('signed chunks', () => {
     const place = (previous: string) => `${start.time}\n${start.scope}\n${previous}`;
     const chunk = (data: string, previous: string) =>
       sign(`AWS4-HMAC-SHA256-PAYLOAD\n${place(previous)}\n${empty}\n${hash('sha256', data)}`);
-    const [one, last] = [chunk('hello', start.signature), chunk('', chunk('hello', start.signature))];
+    const one = chunk('hello', start.signature);
+    const last = chunk('', chunk('hello', start.signature));
     const end = (value: string) =>
       sign(`AWS4-HMAC-SHA256-TRAILER\n${place(last)}\n${hash('sha256', `${TRAILER}:${value}\n`)}`);
     const text = (value: string, signature: string, between = '\r\n') =>

@@ -15,7 +15,9 @@ test('bodies written concurrently by threads are intact and have correct digests
   try {
     await Promise.all(
       PIECES.map(async (piece, index) => {
-        const [key, binding, path] = [ObjectKey.generate(), bindingOf(), folder.path(`${index}`)];
+        const key = ObjectKey.generate();
+        const binding = bindingOf();
+        const path = folder.path(`${index}`);
         const plaintext = pattern(1_500_000 + index);
         const stream = startStream(key);
         const writer = threads.create({ ownFile: true, ...stream, md5: true, checksums: ['sha256'] }, path);

@@ -27,7 +27,8 @@ for (const [algorithm, value] of Object.entries(checks) as [Algorithm, string][]
 
 test('two interleaved checksums do not interfere', () => {
   for (const algorithm of ['crc32c', 'crc64nvme'] as const) {
-    const [a, b] = [newDigest(algorithm), newDigest(algorithm)];
+    const a = newDigest(algorithm);
+    const b = newDigest(algorithm);
     a.update(Buffer.from('12345'));
     b.update(Buffer.from('other'));
     a.update(Buffer.from('6789'));

@@ -220,7 +220,8 @@ test('a large copy and a completed upload name their version and encryption', as
   const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
   const copy = () => expectPut(s3, '/versions/a', '', { ...kms, 'x-amz-copy-source': 'bucket/large' });
   for (const write of [copy, copy, (await startUpload('/versions/a', kms)).complete]) {
-    const [written, read] = [await write(), await s3('HEAD', '/versions/a')];
+    const written = await write();
+    const read = await s3('HEAD', '/versions/a');
     for (const name of ['x-amz-version-id', 'x-amz-server-side-encryption-aws-kms-key-id'])
       assert.equal(written.headers[name], read.headers[name] ?? assert.fail(name));
   }

@@ -150,7 +150,8 @@ test('copy conditions apply to the source', async () => {
 });
 
 test('a plus means a space in paths and copy sources, and URL-safe characters need no escaping', async () => {
-  const [sent, escaped] = ['day=1/a+b:(@,1)', 'day%3D1/a%20b%3A%28%40%2C1%29'];
+  const sent = 'day=1/a+b:(@,1)';
+  const escaped = 'day%3D1/a%20b%3A%28%40%2C1%29';
   await put(`/from/${sent}`, 'spaced');
   assert.equal((await s3('GET', `/from/${escaped}`)).text, 'spaced');
   for (const source of [sent, escaped]) await copy(`from/${source}`, '/into/spaced');

@@ -73,7 +73,8 @@ test('a deletion whose conditions do not hold leaves the object', async () => {
   const etag = String(headers.etag);
   const modified = String((await s3('HEAD', '/bucket/held')).headers['last-modified']);
   const under = (conditions: Record<string, string>) => ({ headers: conditions });
-  const [time, size] = ['x-amz-if-match-last-modified-time', 'x-amz-if-match-size'];
+  const time = 'x-amz-if-match-last-modified-time';
+  const size = 'x-amz-if-match-size';
   for (const wrong of [
     { 'If-Match': '"other"' },
     { [time]: 'Mon, 01 Jan 2024 00:00:00 GMT' },

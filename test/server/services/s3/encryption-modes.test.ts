@@ -20,8 +20,10 @@ function keyHeaders(key: Buffer, prefix = SSE): Headers {
     [`${prefix}-customer-key-MD5`]: hash('md5', key, 'base64'),
   };
 }
-const [first, second] = [randomBytes(32), randomBytes(32)];
-const [own, other] = [keyHeaders(first), keyHeaders(second)];
+const first = randomBytes(32);
+const second = randomBytes(32);
+const own = keyHeaders(first);
+const other = keyHeaders(second);
 const source = keyHeaders(first, `x-amz-copy-source-${SSE.slice('x-amz-'.length)}`);
 const without = (name: string): Headers =>
   Object.fromEntries(Object.entries(own).filter(([header]) => header !== `${SSE}-customer-${name}`));

@@ -238,7 +238,8 @@ describe('objects', () => {
     const etag = String((await put('/bucket/conditions', 'x')).headers.etag);
     const get = async (headers: Record<string, string>) =>
       (await s3('GET', '/bucket/conditions', { headers })).status;
-    const [past, future] = ['Mon, 01 Jan 2024 00:00:00 GMT', 'Fri, 01 Jan 2100 00:00:00 GMT'];
+    const past = 'Mon, 01 Jan 2024 00:00:00 GMT';
+    const future = 'Fri, 01 Jan 2100 00:00:00 GMT';
     assert.equal(await get({ 'If-Match': etag }), 200);
     assert.equal(await get({ 'If-Match': '"other"' }), 412);
     assert.equal(await get({ 'If-None-Match': etag }), 304);

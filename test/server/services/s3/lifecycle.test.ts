@@ -149,10 +149,8 @@ test('a run stops expiring objects when the owner removes the rules', async () =
 });
 
 test('a failure in one bucket is reported, and the rules of later buckets still run', async () => {
-  const [failing, later] = [
-    await makeBucket([{ expires: { days: 1 } }]),
-    await makeBucket([{ expires: { days: 1 } }]),
-  ];
+  const failing = await makeBucket([{ expires: { days: 1 } }]);
+  const later = await makeBucket([{ expires: { days: 1 } }]);
   await failing.put('key');
   await later.put('key');
   const failFirst = async () => assert.notEqual(ended.length, 1, 'the disk failed');

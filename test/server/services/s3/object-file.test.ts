@@ -75,7 +75,8 @@ const changes = (size: number): Readonly<Record<string, Change>> => ({
   'no chunks': (file) => file.subarray(0, HEADER_SIZE),
   'an empty file': () => Buffer.alloc(0),
   'chunks in another order': (file) => {
-    const [first, second] = [chunkAt(file, 0), chunkAt(file, 1)];
+    const first = chunkAt(file, 0);
+    const second = chunkAt(file, 1);
     second.copy(file, chunkOffset(0));
     first.copy(file, chunkOffset(1));
     return file;
@@ -194,7 +195,8 @@ test('a named pipe in place of an object is refused without blocking', async () 
 });
 
 test('an object key is wrapped for one object and one data key', () => {
-  const [dataKey, binding] = [Buffer.alloc(32, 1), bindingOf()];
+  const dataKey = Buffer.alloc(32, 1);
+  const binding = bindingOf();
   const wrapped = ObjectKey.generate().wrap(dataKey, binding);
   assert.ok(ObjectKey.unwrap(dataKey, wrapped, binding));
   assert.equal(ObjectKey.unwrap(Buffer.alloc(32, 2), wrapped, binding), undefined);

@@ -97,7 +97,8 @@ test('a truncated pack is left alone, because an operator may be restoring it', 
 
 test('a pack that cannot be rewritten is retried, and does not block reclaiming others', async () => {
   await using all = await openPacks();
-  const [cut, whole] = ['aa'.repeat(16), 'bb'.repeat(16)];
+  const cut = 'aa'.repeat(16);
+  const whole = 'bb'.repeat(16);
   const size = 65_536;
   for (const pack of [cut, whole]) await writeFile(all.packs.path({ pack }), randomBytes(size));
   const places = [

@@ -145,7 +145,8 @@ for (const [method, target, copies] of [
 
 test('a long copy keeps the version id that it has sent, unless that is no longer the newest', async () => {
   const predicted = await predictVersion(bucket, key, rows);
-  const [sent, unsent] = [new EarlyReply(), new EarlyReply()];
+  const sent = new EarlyReply();
+  const unsent = new EarlyReply();
   assert.equal(sent.send(), undefined);
   for (const reply of [sent, unsent]) reply.offer([], predicted);
   assert.deepEqual(sent.send(), ['x-amz-version-id', predicted]);

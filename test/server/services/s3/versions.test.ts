@@ -54,7 +54,8 @@ async function list(path: string): Promise<Listed> {
     },
   );
   const marker = (name: string) => new RegExp(`<${name}>(.*?)</${name}>`).exec(text)?.[1];
-  const [key, version] = [marker('NextKeyMarker'), marker('NextVersionIdMarker')];
+  const key = marker('NextKeyMarker');
+  const version = marker('NextVersionIdMarker');
   const next = key === undefined ? '' : `&key-marker=${key}${version ? `&version-id-marker=${version}` : ''}`;
   return { name: entries.join(', '), next };
 }

@@ -97,7 +97,8 @@ test('a cached session ends when its role is deleted, even if the name is used a
 });
 
 test('revoke-sessions ends cached and unused sessions, and a kill does not undo it', async () => {
-  const [cached, unused] = [await newSession(), await newSession()];
+  const cached = await newSession();
+  const unused = await newSession();
   const command = ['admin', 'domain', 'revoke-sessions', '--data', data];
   assert.equal((await lockholm(command)).code, 2);
   assert.equal(await outcome(cached), 'accepted');

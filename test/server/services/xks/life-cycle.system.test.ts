@@ -22,7 +22,8 @@ await fileNeedsOneServer('uses --devices; nodes.system.test.ts has the proxy on 
 await requirePrograms('softhsm2-util');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-xks-'));
-const [data, devices] = [join(folder, 'data'), join(folder, 'devices.yaml')];
+const data = join(folder, 'data');
+const devices = join(folder, 'devices.yaml');
 const token = createToken('softhsm');
 writeFileSync(devices, JSON.stringify({ token: { ...token.settings, account: FIRST_ACCOUNT } }));
 const flags = [`--xks-listen=${await freeAddress()}`, '--admin-listen=127.0.0.1:0', `--devices=${devices}`];
@@ -107,7 +108,8 @@ for (const [store, ...more] of [
   });
 
 test('after a restore the proxy is suspended with its account, and then decrypts as before', async () => {
-  const [backup, restored] = [join(folder, 'backup'), join(folder, 'restored')];
+  const backup = join(folder, 'backup');
+  const restored = join(folder, 'restored');
   const { host } = new URL(proxy.UriEndpoint);
   await command('backup', 'create', backup);
   await server.stop();

@@ -19,7 +19,8 @@ test('what one node changes holds at once for the proxy and the key store on ano
   const folder = closing.adopt(await temporaryFolder(), ({ remove }) => remove()).path;
   const path = (name: string): string => join(folder, name);
   const postgres = closing.adopt(await startPostgres(), (each) => each.destroy());
-  const [{ cert, key }, address] = [certificateFor('localhost'), await freeAddress()];
+  const { cert, key } = certificateFor('localhost');
+  const address = await freeAddress();
   await writeFile(path('cert.pem'), cert);
   await writeFile(path('key.pem'), key, { mode: 0o600 });
   await writeFile(

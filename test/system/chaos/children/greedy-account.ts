@@ -20,13 +20,15 @@ import { startProcess } from '../../../support/server.ts';
 
 const MIB = 1024 * 1024;
 const OTHER = '111122223333';
-const [NO_HOLE, ENOSPC] = [2, 28];
+const NO_HOLE = 2;
+const ENOSPC = 28;
 const ZONE = { AvailabilityZone: 'us-east-1a', Size: 1 };
 const REMOVES = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Schedule|Untag)/;
 
 const data = join(process.argv[2] ?? '', 'data');
 let server = await startProcess({ data, args: ['--console-listen=127.0.0.1:0'] });
-const [call, s3] = [anyCaller(server), s3Caller(server)];
+const call = anyCaller(server);
+const s3 = s3Caller(server);
 const json = async (...args: Parameters<typeof call>) => JSON.parse(succeeded(await call(...args)) || '{}');
 const usageOf = async (AccountId: string) =>
   (await callOperator(data, 'GetStorageUsage', { AccountId })).Accounts[0] ?? assert.fail('no account');

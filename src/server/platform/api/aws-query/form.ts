@@ -47,7 +47,8 @@ export function parseForm(form: string, kind: keyof typeof MAX_SEGMENTS = 'signe
   return root;
 }
 
-const [PLUS, SPACE] = [0x2b, 0x20];
+const PLUS = 0x2b;
+const SPACE = 0x20;
 
 /** Replaces each `+` in Latin-1 text. `replaceAll` is many times slower if the text has little else. */
 function withSpaces(form: string): string {

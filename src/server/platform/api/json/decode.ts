@@ -148,7 +148,8 @@ const [QUOTE, BACKSLASH, COMMA, COLON, BRACKET, BRACE] = Buffer.from('"\\,:[{');
 
 /** Counts the characters outside strings that introduce a name or a value. */
 function countValues(json: Buffer): number {
-  let [count, isInString] = [0, false];
+  let count = 0;
+  let isInString = false;
   for (let i = 0; i < json.length; i++) {
     const byte = json[i];
     if (byte === BACKSLASH) i++;

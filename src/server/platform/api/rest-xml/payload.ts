@@ -153,7 +153,8 @@ class ChunkedPayload implements Payload {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     const decoder = new ChunkedDecoder(this.#form());
-    let [size, pieces] = [0, 0];
+    let size = 0;
+    let pieces = 0;
     for await (const bytes of this.#source) {
       for (const data of decoder.push(bytes)) {
         // One read from the socket can hold 10,000 chunks of one byte.

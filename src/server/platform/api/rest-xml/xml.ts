@@ -213,7 +213,8 @@ function createParser(rootName: string, maxElements: number) {
   const open: XmlNode[] = [];
   let root: XmlNode | undefined;
   const take = (characters: string) => open.at(-1)?.add(characters);
-  let [elements, attributes] = [0, 0];
+  let elements = 0;
+  let attributes = 0;
   parser.on('attribute', () => {
     if (++attributes > MAX_ATTRIBUTES) throw malformedXml();
   });

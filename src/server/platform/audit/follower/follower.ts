@@ -221,11 +221,9 @@ export class Follower {
   }
 
   async #save(): Promise<void> {
-    const [base, saving, mayBeDamaged] = [
-      assertDefined(this.#base, 'snapshot'),
-      this.#recent,
-      this.#mayBeDamaged,
-    ];
+    const base = assertDefined(this.#base, 'snapshot');
+    const saving = this.#recent;
+    const mayBeDamaged = this.#mayBeDamaged;
     if (saving.isAfterLoss || (saving.next === base.index && saving.size === 0 && !mayBeDamaged)) return;
     [this.#saving, this.#recent, this.#mayBeDamaged] = [
       saving,

@@ -164,7 +164,9 @@ export class Snapshots {
 
   /** Deletes the pages that the last save has replaced. If this fails, the next save repeats it. */
   async sweep(): Promise<void> {
-    const [store, size, prefix] = [this.#store, this.#pagesPerCommit, this.#id('page/')];
+    const store = this.#store;
+    const size = this.#pagesPerCommit;
+    const prefix = this.#id('page/');
     const list = await store.get(table, this.#id('unused'));
     if (list === undefined) return;
     // The list has no MAC, so it must not reach beyond the pages, which its writer could delete anyway.

@@ -188,7 +188,8 @@ export class RowLog {
   }
 
   async #save(): Promise<void> {
-    let [index, changes] = [this.savedIndex, 0];
+    let index = this.savedIndex;
+    let changes = 0;
     // Retention is about to remove entries, after which a damaged page would hold the next start.
     const isChecked = this.savedIndex < this.#parts.journal.lastSegment;
     await this.#snapshots.save(() => {
@@ -214,7 +215,8 @@ export class RowLog {
     const { size } = journal;
     const claims: ClaimedChange[] = [];
     const changes: (RowsChanged & { readonly sequence: number })[] = [];
-    let [next, highest] = [this.#index, this.#sequence];
+    let next = this.#index;
+    let highest = this.#sequence;
     const verify = async () => {
       const authentic = await authenticChanges(this.#authenticator, claims);
       if (authentic.length < claims.length) this.isIncomplete = true;

@@ -138,7 +138,8 @@ export class StateMap {
 
 /** Binary search: returns how many leading items pass the test. */
 function countWhile<Item>(items: readonly Item[], passes: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (passes(assertDefined(items[middle], 'item'))) low = middle + 1;

@@ -97,7 +97,8 @@ function endOf(
   now: number,
   isDue: boolean,
 ) {
-  const [block, event] = [blocks.at(-1), events.at(-1)];
+  const block = blocks.at(-1);
+  const event = events.at(-1);
   if (block === undefined || event === undefined) return {};
   const isNewSegment = head.size === head.segment || isDue;
   return {
@@ -112,7 +113,9 @@ type Block = Omit<NewBlock, 'mac'>;
 
 async function buildBlocks(head: Head, events: readonly LogRecord[], now: number): Promise<readonly Block[]> {
   const blocks: Block[] = [];
-  let [start, bytes, previous] = [0, 0, head.last];
+  let start = 0;
+  let bytes = 0;
+  let previous = head.last;
   for (const [at, event] of events.entries()) {
     bytes += recordSize(event);
     if (bytes < BLOCK_BYTES && at < events.length - 1) continue;
@@ -132,10 +135,13 @@ export function buildBlock(
   now: number,
 ): Block {
   const accounts = new Map<string, [account: string, earliest: number, latest: number]>();
-  let [latest, bytes, hasOwn] = [now, 0, false];
+  let latest = now;
+  let bytes = 0;
+  let hasOwn = false;
   for (const event of events) {
     const { facts } = event;
-    const [account, time] = [facts?.account ?? entryAccount(event), facts?.time ?? entryTime(event)];
+    const account = facts?.account ?? entryAccount(event);
+    const time = facts?.time ?? entryTime(event);
     const times = accounts.get(account);
     if (times === undefined) accounts.set(account, [account, time, time]);
     else if (time < times[1]) times[1] = time;

@@ -51,7 +51,8 @@ export async function replaceLogMacs(parts: LogParts, progress: (blocks: number)
   if (stored === undefined)
     throw new Error('another node is writing to the audit log: stop all nodes, and start one again');
   const { id } = stored.head;
-  let [done, reported] = [0, 0];
+  let done = 0;
+  let reported = 0;
   for (const segment of await store.segments())
     for (let after: number | undefined = -1; after !== undefined; ) {
       const rows: readonly HeaderRow[] = await store.headersAfter(segment, after, PAGE);

@@ -75,7 +75,8 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
   if (!stored.head.isImporting) return;
   const starts = new Set(log.segments);
   let events: LogRecord[] = [];
-  let [bytes, now] = [0, 0];
+  let bytes = 0;
+  let now = 0;
   const flush = async (changes: Extension['changes'] = {}) => {
     const isNewSegment = starts.has(stored.head.size);
     const extended = await extendLog(parts, stored, { events, now, isNewSegment, changes });

@@ -44,7 +44,8 @@ export class Writer {
         this.#unknown.delete(number);
         this.#open.delete(number);
       }
-    const [number, open] = [this.#next++, [...this.#open]];
+    const number = this.#next++;
+    const open = [...this.#open];
     this.#open.add(number);
     return { v: 1, writer: this.name, number, stored: this.#stored, open, base };
   }

@@ -192,7 +192,8 @@ function recordWrite(put: Put<Delivery>, entry: JournalEntry, facts: EntryFacts)
   const { name, resources, time } = facts;
   const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
   const { storedUnder, storedAt, takenFrom } = data ?? {};
-  const [to, from] = [resources[0], name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1)];
+  const to = resources[0];
+  const from = name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1);
   const bucket = to?.split('/', 1)[0];
   if (bucket === undefined) return;
   if (typeof storedUnder === 'string')

@@ -19,7 +19,8 @@ export function searchRefusals(log: AccountLog): {
   const queue = new FairQueue(1);
   const search = async (account: string, id: string) => {
     const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
-    let [entries, blocks] = [0, 0];
+    let entries = 0;
+    let blocks = 0;
     for await (const { entry } of log.readAccount(range)) {
       if (entry === undefined ? ++blocks > SEARCH_BLOCKS : ++entries > SEARCH_ENTRIES) break;
       if (entry === undefined || !envelopeIncludes(entry, id)) continue;

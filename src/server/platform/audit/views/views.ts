@@ -68,7 +68,8 @@ export interface ViewsParts extends Omit<FollowerParts, 'name' | 'reducers'> {
 /** Nothing is read until a question is asked, or the follower is used. */
 export function createViews(parts: ViewsParts): { readonly views: Views; readonly follower: Follower } {
   const { clock, node } = parts;
-  const [sessions, permissions] = [openSessions(node), permissionChanges(clock)];
+  const sessions = openSessions(node);
+  const permissions = permissionChanges(clock);
   const reducers = [
     ...[keyUsage, trackingStart, accessKeyUses, deliveries, outputCounts],
     ...[sessions, lastCounters, declarationTimes, permissions],

@@ -31,7 +31,9 @@ export function parsePostgresUrl(text: string): PostgresAddress {
   if (url.searchParams.keys().some((name) => !PARAMETERS.includes(name)))
     throw new RangeError(`may have only the parameters ${PARAMETERS.join(', ')}`);
   const host = parameter('host') ?? decode(url.hostname).replace(/^\[|\]$/g, '');
-  const [user, password, database] = [decode(url.username), decode(url.password), url.pathname.slice(1)];
+  const user = decode(url.username);
+  const password = decode(url.password);
+  const database = url.pathname.slice(1);
   if (host === '' || user === '' || !/^[^/@]+$/.test(database)) throw malformed();
   const sslFiles = { ca: parameter('sslrootcert'), cert: parameter('sslcert'), key: parameter('sslkey') };
   const isPlain = isLocal(host) && Object.values(sslFiles).every((path) => path === undefined);

@@ -63,10 +63,8 @@ export class Database implements Queryable {
     this.name = describeAddress(address);
     ({ promise: this.failed, resolve: this.#fail } = Promise.withResolvers<StoreError>());
     const sources = trustSourcesOf(address);
-    const [ca, client] = [
-      sources.ca && new TrustMaterial(sources.ca),
-      sources.client && new TrustMaterial(sources.client),
-    ];
+    const ca = sources.ca && new TrustMaterial(sources.ca);
+    const client = sources.client && new TrustMaterial(sources.client);
     this.#trust = [ca, client].filter((each) => each !== undefined);
     const ssl = () => tlsOptions(address, ca?.current, client?.current);
     // In this case `ssl` throws, and no caller gets an object to close.

@@ -51,7 +51,8 @@ export function migrate(database: Database): Promise<void> {
 export async function upgrade(address: PostgresAddress): Promise<Readonly<Record<'from' | 'to', number>>> {
   const database = new Database(address);
   try {
-    const [from, to] = [await readSupportedSchema(database), newestSchema()];
+    const from = await readSupportedSchema(database);
+    const to = newestSchema();
     if (from === 0)
       throw new StoreError('unavailable', `database ${database.name} has no tables of Lockholm`);
     if (from > to)

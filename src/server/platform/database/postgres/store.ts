@@ -62,7 +62,8 @@ export async function openPostgresStore(
   try {
     await ensureSchema(database);
     while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
-    const [schema, needed] = [await readSchema(database), newestSchema()];
+    const schema = await readSchema(database);
+    const needed = newestSchema();
     if (schema !== needed)
       throw new StoreError(
         'newer-schema',

@@ -44,7 +44,8 @@ export class InitCalls {
   async call<Output>(operation: string, input: Fields, chosenId?: string): Promise<Output> {
     const [service = '', name = ''] = operation.split('.');
     const bound = this.#parts.host.operation(service, name);
-    const [caller, region] = [this.#caller, this.region];
+    const caller = this.#caller;
+    const region = this.region;
     const from = { ...AGENT, ...(chosenId !== undefined && { chosenId }) };
     return (await this.#parts.pipeline.invoke({ bound, caller, region, input, ...from })) as Output;
   }

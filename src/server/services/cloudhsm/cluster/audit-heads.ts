@@ -29,7 +29,8 @@ export class AuditHeads {
       // A host on another machine is not trusted with the size of an event.
       if (status?.audit === undefined || !/^[0-9a-f]{64}$/.test(status.audit.hash)) continue;
       const { sequence, hash } = status.audit;
-      const [last, time] = [this.#recorded.get(id), clock.now()];
+      const last = this.#recorded.get(id);
+      const time = clock.now();
       // A tenant's own disk is free, so its machine cannot cause commits by reporting sizes.
       const fileBytes = isTenantMachine(locationOf(cluster, hsm).machine) ? 0 : status.fileBytes;
       const logBytes = Math.floor(Math.min(fileBytes, MAX_CHARGE) / CHARGE_STEP) * CHARGE_STEP;

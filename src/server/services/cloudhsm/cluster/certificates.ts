@@ -46,7 +46,8 @@ export function followRenewal(
   cluster: ClusterRecord,
   active: readonly HsmStatus[],
 ): Initialization | undefined {
-  const [{ initialization }, [status]] = [cluster, active];
+  const { initialization } = cluster;
+  const [status] = active;
   if (initialization === undefined || status === undefined) return undefined;
   const { renewal: _former, ...first } = initialization;
   const reported = { certificate: status.clusterCertificate, trustAnchor: status.trustAnchor };

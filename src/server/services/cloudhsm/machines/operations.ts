@@ -66,7 +66,8 @@ export const addHsmMachine = operation('AddHsmMachine', {
     if (cloudHsm.host.find({ account, machine: HostId }) !== undefined)
       throw conflict('The settings of the server name this machine already. Start it without --profile.');
     const id = tenantMachineId(account, HostId);
-    const [rowId, limitId] = [`${account}/${id}`, `${account}/machines`];
+    const rowId = `${account}/${id}`;
+    const limitId = `${account}/machines`;
     // Read this row before the machines, so that a commit between the two reads causes a conflict.
     const limit = await rows.get(hsmLimitTable, limitId);
     const all = await listMachines(rows, account);
@@ -87,7 +88,9 @@ export const addHsmMachine = operation('AddHsmMachine', {
       ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
         ? stored.value
         : { account, id, addedBy: caller.arn, added: call.time }),
-      ...{ host, port, zones },
+      host,
+      port,
+      zones,
       wasOnServer: stored?.value.wasOnServer || cloudHsm.host.isServerAddress(host),
       token: Buffer.from(token).toString('base64'),
     };

@@ -89,7 +89,8 @@ export class ClusterBackups {
       clusters.map(async (cluster): Promise<SavedCluster> => {
         const { account, region, id, elsewhere } = cluster;
         const { images } = this.#parts.cloudHsm;
-        const [row, image] = [newest.get(id), elsewhere === undefined ? undefined : images.newestOf(id)];
+        const row = newest.get(id);
+        const image = elsewhere === undefined ? undefined : images.newestOf(id);
         // A backup that was just requested is reported by its own id.
         const isImageNewer = image !== undefined && made === undefined && image.created > (row?.created ?? 0);
         const backup = isImageNewer ? { ...image, id: image.backupId } : row;

@@ -8,7 +8,8 @@ export const listChangedBlocks = operation('ListChangedBlocks', {
     if (FirstSnapshotId === undefined)
       throw invalid('INVALID_PARAMETER_VALUE', 'FirstSnapshotId is required.');
     const find = (SnapshotId: string) => onSnapshot('completed')({ SnapshotId }, call, ec2, action);
-    const [first, second] = [await find(FirstSnapshotId), await find(SecondSnapshotId)];
+    const first = await find(FirstSnapshotId);
+    const second = await find(SecondSnapshotId);
     return {
       targets: [...first.targets, ...second.targets],
       resolved: () => ({ first: first.resolved().value, second: second.resolved().value }),

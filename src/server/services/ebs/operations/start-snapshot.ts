@@ -88,7 +88,8 @@ async function create(
   const min = parent?.value.size ?? 1;
   if (size < min || size * GIB > MAX_IMAGE_SIZE)
     throw invalid('INVALID_VOLUME_SIZE', `VolumeSize must be from ${min} to ${MAX_IMAGE_SIZE / GIB} GiB.`);
-  const [tags, description] = [validTags(input.Tags), validText('The description', Description, 255)];
+  const tags = validTags(input.Tags);
+  const description = validText('The description', Description, 255);
   const keyArn = await keyArnOf(input, call, parent?.value, ec2);
   await using undo = new Undo(ec2, call);
   const { image, change } = await newImage(ec2, call, undo, {

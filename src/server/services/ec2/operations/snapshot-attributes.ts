@@ -29,7 +29,8 @@ export const describeSnapshotAttribute = operation('DescribeSnapshotAttribute', 
 
 export const modifySnapshotAttribute = operation('ModifySnapshotAttribute', {
   on: onOwnSnapshot((input: ModifySnapshotAttributeRequest) => {
-    const [added, removed] = [requested(input, 'Add'), requested(input, 'Remove')];
+    const added = requested(input, 'Add');
+    const removed = requested(input, 'Remove');
     const keys = {
       ...attributeKeys({
         [PERMISSION]: [added, removed].flatMap(({ users, groups }) => [...users, ...groups]),

@@ -100,7 +100,8 @@ export const getPolicy = operation('GetPolicy', {
 
 /** AWS managed policies have no row with usage counts, so compute all counts in one pass over the entities. */
 async function countUses(directory: Directory, account: AccountId) {
-  const [attachments, boundaries] = [new Map<string, number>(), new Map<string, number>()];
+  const attachments = new Map<string, number>();
+  const boundaries = new Map<string, number>();
   const count = (uses: Map<string, number>, reference: string) =>
     uses.set(reference, (uses.get(reference) ?? 0) + 1);
   for await (const { attached, boundary } of holders(directory, account, '/')) {

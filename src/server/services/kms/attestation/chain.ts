@@ -64,7 +64,8 @@ function parseLink(der: Uint8Array): Link {
     const parsed = AsnConvert.parse(der, Certificate);
     const value = (type: string) =>
       parsed.tbsCertificate.extensions?.find(({ extnID }) => extnID === type)?.extnValue;
-    const [usage, constraints] = [value(KEY_USAGE), value(BASIC_CONSTRAINTS)];
+    const usage = value(KEY_USAGE);
+    const constraints = value(BASIC_CONSTRAINTS);
     return {
       certificate,
       parsed,

@@ -133,7 +133,8 @@ export function requireTrustAnchor(given: string, { id, trustAnchor }: ActiveClu
 }
 
 export function isSameCertificate(one: string, other: string): boolean {
-  const [a, b] = [certificate(one), certificate(other)];
+  const a = certificate(one);
+  const b = certificate(other);
   return a !== undefined && b !== undefined && a.raw.equals(b.raw);
 }
 

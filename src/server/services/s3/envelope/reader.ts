@@ -150,7 +150,8 @@ export class ObjectReader implements Content {
     if (file === undefined) throw new TypeError('the object is in memory');
     const [first, last] = chunksOf(start, end);
     const batch = batchSize();
-    let [buffer, other] = [takeBuffer(batch), takeBuffer(batch)];
+    let buffer = takeBuffer(batch);
+    let other = takeBuffer(batch);
     let next: Promise<Buffer> | undefined;
     try {
       const readBatch = async (from: number): Promise<Buffer> => {

@@ -31,7 +31,8 @@ export function notModified(
   now: number,
   prefix = '',
 ): boolean {
-  const [match, noneMatch] = [head.get('if-match'), head.get('if-none-match')];
+  const match = head.get('if-match');
+  const noneMatch = head.get('if-none-match');
   if (match !== undefined) {
     if (!listed(match, etag)) throw preconditionFailed(`${prefix}If-Match`);
   } else if (seconds(modified) > dateOf(head.get('if-unmodified-since'))) {
@@ -73,7 +74,8 @@ export interface WriteConditions {
 
 /** Parses `If-Match: <ETag>` or `If-None-Match: *`. Throws NotImplemented for other forms, InvalidArgument for both. */
 export function writeConditions(head: HttpHead): WriteConditions {
-  const [ifMatch, ifNoneMatch] = [head.get('if-match'), head.get('if-none-match')];
+  const ifMatch = head.get('if-match');
+  const ifNoneMatch = head.get('if-none-match');
   if (ifNoneMatch !== undefined && ifNoneMatch !== '*') throw notImplemented('If-None-Match');
   if (ifMatch?.trim() === '*') throw notImplemented('If-Match');
   if (ifMatch !== undefined && ifNoneMatch !== undefined)

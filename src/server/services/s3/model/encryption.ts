@@ -50,7 +50,9 @@ export const MANAGED_KEY = 'alias/aws/s3';
 
 /** Parses the encryption headers. Throws InvalidArgument if they are invalid or contradict each other. */
 export function requestedEncryption(head: HttpHead): RequestedEncryption {
-  const [algorithm, key, context] = [head.get(SSE), head.get(KEY_ID), head.get(CONTEXT)];
+  const algorithm = head.get(SSE);
+  const key = head.get(KEY_ID);
+  const context = head.get(CONTEXT);
   const bucketKey = parseBucketKey(head.get(BUCKET_KEY));
   if (hasCustomerKey(head) && algorithm !== undefined) throw incompatible(algorithm);
   if (algorithm !== 'aws:kms' && algorithm !== DSSE) {

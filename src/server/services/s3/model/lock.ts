@@ -26,7 +26,9 @@ export const parseMode = (text: string | undefined): LockMode | undefined =>
 
 /** Parses the Object Lock headers of a write. Returns undefined if there are none. Throws InvalidArgument. */
 export function requestedLock(head: HttpHead): ObjectLock | undefined {
-  const [mode, until, hold] = [head.get(MODE), head.get(UNTIL), head.get(HOLD)];
+  const mode = head.get(MODE);
+  const until = head.get(UNTIL);
+  const hold = head.get(HOLD);
   if (mode === undefined && until === undefined && hold === undefined) return undefined;
   if ((mode === undefined) !== (until === undefined)) {
     const [name, value] = mode === undefined ? [UNTIL, until] : [MODE, mode];
@@ -193,7 +195,8 @@ export function parseBucketLock(document: XmlNode): BucketLock {
   if (rule === undefined) return {};
   const retention = rule.one('DefaultRetention')?.only('Mode', 'Days', 'Years');
   const mode = parseMode(retention?.one('Mode')?.token);
-  const [days, years] = [retention?.one('Days'), retention?.one('Years')];
+  const days = retention?.one('Days');
+  const years = retention?.one('Years');
   if (mode === undefined || (days === undefined) === (years === undefined)) throw malformedXml();
   return {
     default:

@@ -38,7 +38,8 @@ export function parseTagging(document: XmlNode, limit: TagLimit): Tags {
 /** Parses `Tag` elements. Throws MalformedXML or the errors of `checkTags`. */
 export function parseTagList(tags: readonly XmlNode[], limit: TagLimit): Tags {
   const pairs = tags.map((tag): readonly [string, string] => {
-    const [key, value] = [tag.only('Key', 'Value').one('Key'), tag.one('Value')];
+    const key = tag.only('Key', 'Value').one('Key');
+    const value = tag.one('Value');
     if (key === undefined || value === undefined) throw malformedXml();
     return [key.text, value.text];
   });

@@ -67,7 +67,8 @@ export const putObjectRetention = operation<Input>('PutObjectRetention', {
 
 function parseRetention(body: Buffer): Retention | undefined {
   const document = parseXml(body, 'Retention').only('Mode', 'RetainUntilDate');
-  const [mode, until] = [document.one('Mode')?.token, document.one('RetainUntilDate')?.token];
+  const mode = document.one('Mode')?.token;
+  const until = document.one('RetainUntilDate')?.token;
   if (mode === undefined && until === undefined) return undefined;
   const known = parseMode(mode);
   if (known === undefined || until === undefined) throw malformedXml();

@@ -33,7 +33,8 @@ const OWN = /^x-(?!amz-)/i;
 /**
  * A presigned URL always signs UNSIGNED-PAYLOAD. A hash in its query is refused, because it would not be checked.
  */
-const [QUERY_HASH, UNSIGNED] = ['x-amz-content-sha256', 'UNSIGNED-PAYLOAD'];
+const QUERY_HASH = 'x-amz-content-sha256';
+const UNSIGNED = 'UNSIGNED-PAYLOAD';
 
 /**
  * Selects the operation by method, target and query. `copies` is true if the request has `x-amz-copy-source`. Throws
@@ -70,7 +71,8 @@ export function findOperation(
 
 /** Throws if only one of `partNumber` and `uploadId` is present. */
 function checkPart(query: RequestTarget['query']): void {
-  const [number, upload] = [query.get('partNumber'), query.get('uploadId')];
+  const number = query.get('partNumber');
+  const upload = query.get('uploadId');
   if (number !== undefined && (upload ?? '') === '')
     throw invalidArgument(
       'This operation does not accept partNumber without uploadId',

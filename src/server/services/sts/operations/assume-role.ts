@@ -97,7 +97,8 @@ function refuseOverrides(
   sourceIdentity: string | undefined,
 ): void {
   const keysOf = (tags: readonly Tag[]) => new Set(tags.map(({ Key }) => Key.toLowerCase()));
-  const [given, fixed] = [keysOf(Tags), keysOf(inherited)];
+  const given = keysOf(Tags);
+  const fixed = keysOf(inherited);
   if (!given.isDisjointFrom(fixed))
     throw invalidParameter(
       "One of the specified transitive tag keys can't be set because it conflicts with a transitive tag key from the calling session.",

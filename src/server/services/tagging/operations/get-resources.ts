@@ -81,7 +81,8 @@ async function search(
   );
   const matchers = filters.map(compileFilter);
   const found: TaggedResource[] = [];
-  let [tags, batches] = [0, 0];
+  let tags = 0;
+  let batches = 0;
   let last = parsePosition(accountRegion, input.PaginationToken);
   for await (const { resource, position } of walkTaggedResources(wanted, accountRegion, last)) {
     if (resource !== undefined && matchers.every((matches) => matches(resource.tags))) {

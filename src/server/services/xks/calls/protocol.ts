@@ -65,7 +65,8 @@ function errorReply({ code, fault, wireMessage }: ServiceError): Reply {
 function parsePath({ path, query }: HttpHead) {
   const [, inAccount = '', inRegion = '', name = '', externalKeyId, action = 'health'] =
     PATH.exec(path) ?? [];
-  const [account, region] = [parseAccountId(inAccount), parseRegion(inRegion)];
+  const account = parseAccountId(inAccount);
+  const region = parseRegion(inRegion);
   return account && region && query === '' ? { account, region, name, externalKeyId, action } : undefined;
 }
 

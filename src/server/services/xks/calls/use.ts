@@ -85,7 +85,8 @@ async function open(key: KeyRecord, parts: XksCiphertext, aad: Uint8Array, call:
     material.backend === 'hsm'
       ? material.name
       : encodeName(SCHEME_ENGINE, { account: key.account, keyId: key.id, materialId });
-  const [ciphertext, context] = [joinBlob(name, parts), encodeContext(aad, parts.ciphertextMetadata)];
+  const ciphertext = joinBlob(name, parts);
+  const context = encodeContext(aad, parts.ciphertextMetadata);
   const request = { use: 'decrypt', ciphertext, context, check: false } as const;
   const { reply, use } = await hideDecryptionCause(kms.backend.use(material, request));
   call.record.uses.push(use);

@@ -25,7 +25,8 @@ async function attempt(): Promise<void> {
 while (refusals.length === 0) await Promise.all(Array.from({ length: 8 }, attempt));
 refusals.length = 0;
 while (refusals.length === 0) await attempt();
-const [sizeThen, code] = [acknowledged, journal.failure?.code];
+const sizeThen = acknowledged;
+const code = journal.failure?.code;
 console.log(`!refused ${[...new Set(refusals)].join(' ')}, ${code}`);
 await once(process.stdin, 'data');
 refusals.length = 0;

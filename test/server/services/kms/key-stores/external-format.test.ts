@@ -19,7 +19,8 @@ test('the vectors of scheme 3 parse, decrypt and encode again', () => {
   assert.equal(file.vectors.length, 2);
   for (const vector of file.vectors) {
     const blob = hex(vector.ciphertext);
-    const [name, header] = [blob.subarray(0, NAME_SIZE), blob.subarray(0, HEADER_SIZE)];
+    const name = blob.subarray(0, NAME_SIZE);
+    const header = blob.subarray(0, HEADER_SIZE);
     const context = canonicalContext(vector.context as Record<string, string>);
     const outer = parseCiphertext(name, blob) ?? assert.fail(vector.description);
     assert.equal(parseHeader(blob)?.scheme, 3);

@@ -46,7 +46,8 @@ for (const [what, subject] of [
 
 test('a receipt under another certificate of the CA is refused', async () => {
   const { peer: trusted } = await store.cluster.connect(store.hsms[0] ?? assert.fail());
-  const [clusterKey, key] = [newKey(), newKey()];
+  const clusterKey = newKey();
+  const key = newKey();
   const clusterCertificate = store.cluster.ca.sign(signingRequest(clusterKey, trusted.clusterId));
   const place = { clusterId: trusted.clusterId, hsmId: 'hsm-first234567' };
   const statement = canonicalJson({ ...place, time: Date.now(), type: 'password', discarded: true });

@@ -68,7 +68,8 @@ export class Spool {
       await syncFile(join(folder, name));
       return { file, end, last };
     };
-    const [a, b] = [await open(NAMES[0]), await open(NAMES[1])];
+    const a = await open(NAMES[0]);
+    const b = await open(NAMES[1]);
     await syncFolder(folder);
     waiting.sort(byId);
     return a.last >= b.last ? new Spool(a, b, waiting) : new Spool(b, a, waiting);

@@ -157,7 +157,8 @@ class LocalStore implements JournalStore {
 
   /** Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it was sent. */
   async readBatches([, newest]: BatchRange) {
-    const [ids, spooled] = [await this.#committed.ids(), [...this.#spool.waiting]];
+    const ids = await this.#committed.ids();
+    const spooled = [...this.#spool.waiting];
     const { batches, next } = await this.#committed.read(ids.filter((id) => ofCommit(id) <= newest));
     const last = next === undefined ? newest : ofCommit(next) - 1n;
     let bytes = 0;
@@ -218,14 +219,20 @@ class LocalStore implements JournalStore {
 
   /** The cut sees exactly the commits and deletions that were sent before this turn, so it fits this head. */
   async cut(): Promise<JournalCut> {
-    const [head, spooled] = [this.#head, [...this.#spool.waiting]];
+    const head = this.#head;
+    const spooled = [...this.#spool.waiting];
     const rows = await this.#database.cut();
     const batches = merge(rows.batches, spooled);
     const { segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged } = this;
     return {
       rows,
       journal: {
-        ...{ segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged },
+        segments,
+        blocksFrom,
+        blocksAt,
+        headerAt,
+        findBlocks,
+        damaged,
         readHead: async () => head && { ...head, ...rangeOf(batches.map(({ id }) => id)) },
         readBatches: async ([oldest]) => batches.filter(({ id }) => id >= oldest),
       },

@@ -137,6 +137,7 @@ const sameStore = ({ store: a }: HsmMaterial, { store: b }: HsmMaterial): boolea
   a.id === b.id && a.account === b.account && a.region === b.region;
 
 function equal(a: string, b: string): boolean {
-  const [one, other] = [Buffer.from(a), Buffer.from(b)];
+  const one = Buffer.from(a);
+  const other = Buffer.from(b);
   return one.length === other.length && timingSafeEqual(one, other);
 }

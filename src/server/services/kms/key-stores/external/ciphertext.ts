@@ -14,7 +14,8 @@ export interface OuterLayer {
 const MAX_METADATA = 20;
 const IV_SIZES = [12, 16];
 /** The engine's tag, and a plaintext of 1 to 4,096 bytes. */
-const [MIN_INNER, MAX_INNER] = [1 + GCM_TAG_SIZE, 4096 + GCM_TAG_SIZE];
+const MIN_INNER = 1 + GCM_TAG_SIZE;
+const MAX_INNER = 4096 + GCM_TAG_SIZE;
 
 /** Returns whether all sizes are ones that the format allows. */
 export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): boolean =>

@@ -142,7 +142,8 @@ export class XksProxies {
 
   async #post(store: ExternalStoreRecord, suffix: string, members: Members, pool?: string): Promise<Members> {
     const credentials = { accessKeyId: store.accessKeyId, secretAccessKey: await this.secretOf(store) };
-    const [path, body] = [store.path + suffix, JSON.stringify(members)];
+    const path = store.path + suffix;
+    const body = JSON.stringify(members);
     const signed = { service: 'kms-xks-proxy', region: store.region, method: 'POST', path, body };
     const sign = (host: string) =>
       aws4.sign({ ...signed, host, headers: { 'Content-Type': 'application/json' } }, credentials).headers ??

@@ -136,7 +136,8 @@ export class Ownership {
     if (found !== undefined && found.owner !== owner)
       throw new BucketError('refused', `${url} belongs to another server.`);
     // A copy may know both leases of the claim, so both are replaced.
-    const [previous, lease] = [randomUUID(), randomUUID()];
+    const previous = randomUUID();
+    const lease = randomUUID();
     await this.#rows.commit(claimTable.update(claim, { ...claim.value, previous, lease, settled: now }));
     await client.put(MARKER_KEY, encodeMarker({ owner, lease: previous }));
   }

@@ -33,7 +33,8 @@ export function parseCors(document: XmlNode): readonly CorsRule[] {
 function parseRule(rule: XmlNode): CorsRule {
   rule.only('ID', 'AllowedMethod', 'AllowedOrigin', 'AllowedHeader', 'ExposeHeader', 'MaxAgeSeconds');
   const list = (name: string): readonly string[] => rule.all(name).map(({ token }) => token);
-  const [id, maxAge] = [rule.one('ID')?.token, rule.one('MaxAgeSeconds')?.token];
+  const id = rule.one('ID')?.token;
+  const maxAge = rule.one('MaxAgeSeconds')?.token;
   const found = {
     ...(id !== undefined && id !== '' && { id }),
     methods: list('AllowedMethod'),

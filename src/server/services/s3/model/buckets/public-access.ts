@@ -161,7 +161,8 @@ function isFixed({ operator, key, values }: Condition): boolean {
 }
 
 /** The shortest network prefixes that do not count as public. */
-const [IPV4_BITS, IPV6_BITS] = [8, 32];
+const IPV4_BITS = 8;
+const IPV6_BITS = 32;
 
 function isNarrow(network: string): boolean {
   const [address = '', bits] = network.split('/');

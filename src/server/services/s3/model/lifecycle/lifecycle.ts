@@ -67,7 +67,8 @@ function parseRule(node: XmlNode): LifecycleRule {
   }
   const status = node.one('Status')?.token;
   if (status !== 'Enabled' && status !== 'Disabled') throw malformedXml();
-  const [filter, prefix] = [node.one('Filter'), node.one('Prefix')?.text];
+  const filter = node.one('Filter');
+  const prefix = node.one('Prefix')?.text;
   if ((filter === undefined) === (prefix === undefined)) throw malformedXml();
   const id = node.one('ID')?.token || takeRandom(16).toString('hex');
   if (id.length > ID_MAX)
@@ -119,7 +120,8 @@ function parseFilter(node: XmlNode): LifecycleFilter {
 
 function parseConditions(node: XmlNode): LifecycleFilter {
   const prefix = node.one('Prefix')?.text;
-  const [over, under] = [node.one('ObjectSizeGreaterThan')?.token, node.one('ObjectSizeLessThan')?.token];
+  const over = node.one('ObjectSizeGreaterThan')?.token;
+  const under = node.one('ObjectSizeLessThan')?.token;
   const tags = node.all('Tag');
   const keys = tags.map((tag) => tag.one('Key')?.text);
   if (new Set(keys).size < keys.length) throw invalidRequest('Duplicate Tag Keys are not allowed.');
@@ -133,11 +135,9 @@ function parseConditions(node: XmlNode): LifecycleFilter {
 
 function parseExpiration(node: XmlNode): NonNullable<LifecycleRule['expires']> {
   node.only('Days', 'Date', 'ExpiredObjectDeleteMarker');
-  const [days, date, markers] = [
-    node.one('Days'),
-    node.one('Date')?.token,
-    node.one('ExpiredObjectDeleteMarker')?.token,
-  ];
+  const days = node.one('Days');
+  const date = node.one('Date')?.token;
+  const markers = node.one('ExpiredObjectDeleteMarker')?.token;
   if ([days, date, markers].filter((each) => each !== undefined).length !== 1) throw malformedXml();
   if (days !== undefined) return { days: parseDays(days, 'Days', 'Expiration') };
   if (markers !== undefined) return { markers: parseBoolean(markers) };
@@ -158,7 +158,8 @@ function parseBoolean(text: string): boolean {
 
 function parseNoncurrent(node: XmlNode): NonNullable<LifecycleRule['noncurrent']> {
   node.only('NoncurrentDays', 'NewerNoncurrentVersions');
-  const [days, newer] = [node.one('NoncurrentDays'), node.one('NewerNoncurrentVersions')?.token];
+  const days = node.one('NoncurrentDays');
+  const newer = node.one('NewerNoncurrentVersions')?.token;
   if (days === undefined && newer === undefined) throw malformedXml();
   const count = newer === undefined ? undefined : parseCount(newer);
   if (count !== undefined && (count === 0 || count > NEWER_MAX))

@@ -78,7 +78,8 @@ function metadataOf(head: HttpHead): Record<string, string> {
   let size = 0;
   for (const [i, name] of head.names.entries()) {
     if (!name.startsWith(META)) continue;
-    const [own, value] = [name.slice(META.length), decodeWords(head.values[i] ?? '')];
+    const own = name.slice(META.length);
+    const value = decodeWords(head.values[i] ?? '');
     metadata[own] = value;
     size += own.length + value.length;
   }
