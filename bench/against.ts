@@ -1,4 +1,7 @@
-/** `--against COMMIT`: measures what the changes since a commit cost, in requests per CPU-second of the server. */
+/**
+ * `--against COMMIT`: measures what the changes since a commit cost, in requests per CPU-second of the
+ * server.
+ */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { runToEnd } from './child.ts';
@@ -16,7 +19,10 @@ export interface Comparison {
   readonly ratios: readonly number[];
 }
 
-/** Returns a folder with the commit's files and dependencies. Throws UsageError if git does not know the commit. */
+/**
+ * Returns a folder with the commit's files and dependencies. Throws UsageError if git does not know the
+ * commit.
+ */
 export async function checkOut(commit: string): Promise<string> {
   const git = ['-C', projectPath()];
   const found = spawnSync('git', [...git, 'rev-parse', '--verify', '--end-of-options', `${commit}^{commit}`]);
@@ -78,7 +84,10 @@ async function alternate(title: string, now: Subject, then: Subject, { rounds, s
   return ratios;
 }
 
-/** Returns one line with the median ratio and its quartiles. A ratio above 1 means that the working tree is faster. */
+/**
+ * Returns one line with the median ratio and its quartiles. A ratio above 1 means that the working tree is
+ * faster.
+ */
 export function renderComparison({ title, ratios }: Comparison): string {
   const at = (share: number) => quantile(ratios, share);
   const spread = `quartiles ${at(0.25).toFixed(3)} to ${at(0.75).toFixed(3)}, ${ratios.length} pairs`;

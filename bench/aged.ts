@@ -1,11 +1,11 @@
 /**
- * Shows that an old, large server starts, rotates its domain key, erases a key, takes a snapshot and answers a custody
- * question in bounded memory, without holding up reads. It runs on Linux, and on SQLite.
- * Usage: npm run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N]
+ * Shows that an old, large server starts, rotates its domain key, erases a key, takes a snapshot and answers
+ * a custody question in bounded memory, without holding up reads. It runs on Linux, and on SQLite. Usage: npm
+ * run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N]
  *
- * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes about 6 GB,
- * and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a read of an object takes a
- * second, or Encrypt costs 10 % more CPU time than on a new server.
+ * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes
+ * about 6 GB, and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a
+ * read of an object takes a second, or Encrypt costs 10 % more CPU time than on a new server.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -95,7 +95,10 @@ async function fill(): Promise<void> {
   });
 }
 
-/** Runs a step while three clients use random keys, read random objects and write one. Reports their longest waits. */
+/**
+ * Runs a step while three clients use random keys, read random objects and write one. Reports their longest
+ * waits.
+ */
 async function measureStep(
   server: TestServer,
   keyIds: readonly string[],
@@ -137,7 +140,9 @@ async function rotateDomainKey(): Promise<void> {
   while (await isRotating()) await delay(500);
 }
 
-/** Deleting imported material erases it before the call is answered, as the deletion of a key does days later. */
+/**
+ * Deleting imported material erases it before the call is answered, as the deletion of a key does days later.
+ */
 async function eraseKey(target: Target): Promise<void> {
   const KeyId = await createKey(target, { Origin: 'EXTERNAL' });
   const wrapping = { KeyId, WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };

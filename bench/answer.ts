@@ -25,8 +25,8 @@ export class AnswerReader {
   #isChunked = false;
 
   /**
-   * Consumes `chunk` without retaining it. Returns the response once it is complete, and undefined until then. Throws
-   * if the response is not chunked and has no Content-Length.
+   * Consumes `chunk` without retaining it. Returns the response once it is complete, and undefined until
+   * then. Throws if the response is not chunked and has no Content-Length.
    */
   take(chunk: Buffer): Answer | undefined {
     const body = this.#answer === undefined ? this.#head(chunk) : chunk;

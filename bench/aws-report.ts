@@ -1,6 +1,6 @@
 /**
- * Measures `lockholm custody aws --from` on an account with 10,000 resources under 1,000 keys, with all outputs.
- * Usage: npm run bench -- aws. Fails if it needs 10 s or 300 MiB.
+ * Measures `lockholm custody aws --from` on an account with 10,000 resources under 1,000 keys, with all
+ * outputs. Usage: npm run bench -- aws. Fails if it needs 10 s or 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** The yardstick for KMS: a node:http server that only reads each request and responds with 200 bytes of JSON. */
+/**
+ * The yardstick for KMS: a node:http server that only reads each request and responds with 200 bytes of JSON.
+ */
 import { createServer } from 'node:http';
 
 const body = Buffer.from(JSON.stringify({ CiphertextBlob: 'A'.repeat(179) }));

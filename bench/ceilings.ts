@@ -1,8 +1,9 @@
 /**
  * Measures the two things that all nodes of a database share, without and with a synchronous standby.
  *
- * The commit lock: three writers send changes like those of PutObject straight to the store, which leaves the CPU to the
- * database. The leader: only another node gets calls, so the leader's CPU time is all for numbering and deriving their events.
+ * The commit lock: three writers send changes like those of PutObject straight to the store, which leaves the
+ * CPU to the database. The leader: only another node gets calls, so the leader's CPU time is all for
+ * numbering and deriving their events.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { assertDefined } from '../src/base/ids.ts';

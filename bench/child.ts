@@ -4,7 +4,9 @@ import { spawn } from 'node:child_process';
 const TIMEOUT_MS = 300_000;
 const SHOWN_CHARACTERS = 600;
 
-/** Rejects if the program is missing, or with the tail of its output if it fails or takes over five minutes. */
+/**
+ * Rejects if the program is missing, or with the tail of its output if it fails or takes over five minutes.
+ */
 export const runToEnd = (
   program: string,
   args: readonly string[],

@@ -47,7 +47,9 @@ export class Connection {
     this.#socket?.destroy();
   }
 
-  /** Connects and sends a request. Its latency is measured from `since`, so it includes the time to connect. */
+  /**
+   * Connects and sends a request. Its latency is measured from `since`, so it includes the time to connect.
+   */
   #connect(since: number): void {
     const { host, port, ca } = this.#load;
     const onread = {

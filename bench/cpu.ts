@@ -1,4 +1,7 @@
-/** CPU seconds of processes and all their descendants: user and system time of /proc/<pid>/stat, proc_pid_stat(5). */
+/**
+ * CPU seconds of processes and all their descendants: user and system time of /proc/<pid>/stat,
+ * proc_pid_stat(5).
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** USER_HZ, the unit of utime and stime: 100 on every Linux that Node runs on. */

@@ -32,8 +32,9 @@ import { startEngines } from '../test/support/engines.ts';
 const PREFIX = 'filler';
 
 /**
- * Replaces the journal by one that begins after `calls` entries, rounded up to whole bundles. The tree gets all their
- * tiles, which are all that such calls leave behind. The server MUST have signed a checkpoint, and stopped cleanly.
+ * Replaces the journal by one that begins after `calls` entries, rounded up to whole bundles. The tree gets
+ * all their tiles, which are all that such calls leave behind. The server MUST have signed a checkpoint, and
+ * stopped cleanly.
  */
 export async function addPastCalls(data: string, calls: number): Promise<void> {
   await using closing = new AsyncDisposableStack();
@@ -95,7 +96,10 @@ export async function addPastCalls(data: string, calls: number): Promise<void> {
 const writeTile = (rows: Rows, level: number, index: number, hashes: Buffer) =>
   rows.commit(tileTable.insert(tileId(PREFIX, level, index), { hashes: hashes.toString('base64') }));
 
-/** Bundles differ only in their first leaf, so that 100 million leaves need few hashes. Returns the edge of their tree. */
+/**
+ * Bundles differ only in their first leaf, so that 100 million leaves need few hashes. Returns the edge of
+ * their tree.
+ */
 async function writeBundles(data: string, rows: Rows, count: number): Promise<TreeEdge> {
   const blank = blankTile(0);
   const above = blankTile(1);
@@ -111,7 +115,8 @@ async function writeBundles(data: string, rows: Rows, count: number): Promise<Tr
     );
     roots.push(rootOf(top));
   }
-  // The roots of the bundles are the hashes of level 2, so they are the leaves of a tree that is two levels lower.
+  // The roots of the bundles are the hashes of level 2, so they are the leaves of a tree that is two levels
+  // lower.
   const upper = TreeEdge.blank(0);
   upper.append(Buffer.concat(roots));
   const partial = [Buffer.alloc(0), Buffer.alloc(0)] as Buffer[];

@@ -13,7 +13,9 @@ export interface HostileCall {
   prepare(target: Target): Message | Promise<Message>;
 }
 
-/** Signs a request, and returns a function that sends it and resolves with its status, a space and its body. */
+/**
+ * Signs a request, and returns a function that sends it and resolves with its status, a space and its body.
+ */
 export async function senderOf(
   target: Target,
   message: Message,
@@ -94,7 +96,10 @@ const document = (method: string, path: string, body: string): Message => ({
   body,
 });
 
-/** Returns a DeleteObjects request for 1,000 keys of a new bucket, whose policy denies the deletion of `patterns`. */
+/**
+ * Returns a DeleteObjects request for 1,000 keys of a new bucket, whose policy denies the deletion of
+ * `patterns`.
+ */
 async function deletion(
   target: Target,
   bucket: string,

@@ -1,4 +1,7 @@
-/** Small requests that are expensive because of what an account has stored. Preparing them takes too long for a test. */
+/**
+ * Small requests that are expensive because of what an account has stored. Preparing them takes too long for
+ * a test.
+ */
 import { callOperator } from '../src/cli/operator-client.ts';
 import { form, type HostileCall, senderOf, setUp } from './hostile-calls.ts';
 import { type Message, s3Message, send, type Target } from './requests.ts';

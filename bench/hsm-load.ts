@@ -1,4 +1,6 @@
-/** The load generator for an HSM. Like a real server, it keeps several calls in flight on one TLS connection. */
+/**
+ * The load generator for an HSM. Like a real server, it keeps several calls in flight on one TLS connection.
+ */
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { HsmConnection } from '../src/keys/hsm/client/connection.ts';

@@ -18,7 +18,9 @@ export interface LoadPlan extends Span {
 }
 
 export interface LoadRequest {
-  /** The request in base64. If `bodyBytes` is set, the load generator appends a random body of that length. */
+  /**
+   * The request in base64. If `bodyBytes` is set, the load generator appends a random body of that length.
+   */
   readonly bytes: string;
   readonly bodyBytes?: number;
   /** The expected length of the response body. */

@@ -12,7 +12,10 @@ export interface Measurement extends LoadResult {
   readonly peakBytes?: number;
 }
 
-/** Selects whose CPU time is counted: the server (by process id) with its descendants, the load process, or both. */
+/**
+ * Selects whose CPU time is counted: the server (by process id) with its descendants, the load process, or
+ * both.
+ */
 export interface Measured {
   readonly server?: number | readonly number[];
   readonly load?: boolean;
@@ -24,8 +27,8 @@ const WARM_UP_MS = 500;
 export const spanOf = (seconds: number): Span => ({ warmUpMs: WARM_UP_MS, measureMs: seconds * 1000 });
 
 /**
- * Runs `plan` in `program`, a file in bench/ that calls runLoad. Calls `measuring` after the warm-up. Rejects if the
- * program exits without a result.
+ * Runs `plan` in `program`, a file in bench/ that calls runLoad. Calls `measuring` after the warm-up. Rejects
+ * if the program exits without a result.
  */
 export const measureTurn = <Plan extends Span>(
   program: string,

@@ -1,6 +1,6 @@
 /**
- * Measurement inside a load process. The measured interval begins and ends on a response, so that a few slow requests
- * are counted as accurately as many fast ones.
+ * Measurement inside a load process. The measured interval begins and ends on a response, so that a few slow
+ * requests are counted as accurately as many fast ones.
  */
 import { createHistogram, performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +9,10 @@ import type { LoadResult, Span } from './load-contract.ts';
 /** How long to wait for the response that begins or ends the interval. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
-/** Counts responses and errors. Latencies go into an HDR histogram with three significant figures, in microseconds. */
+/**
+ * Counts responses and errors. Latencies go into an HDR histogram with three significant figures, in
+ * microseconds.
+ */
 export class Meter {
   readonly #latencies = createHistogram({ figures: 3 });
   #answers = 0;

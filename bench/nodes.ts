@@ -1,7 +1,7 @@
 /**
- * Compares the CPU time of calls on SQLite and on nodes, with PostgreSQL included. All keep their objects in one bucket,
- * whose time is not counted. Arguments: the numbers of nodes to try. It takes `OPERATIONS`, `ROUNDS`, `TURN_SECONDS` and
- * `CONNECTIONS`, for each node, from the environment.
+ * Compares the CPU time of calls on SQLite and on nodes, with PostgreSQL included. All keep their objects in
+ * one bucket, whose time is not counted. Arguments: the numbers of nodes to try. It takes `OPERATIONS`,
+ * `ROUNDS`, `TURN_SECONDS` and `CONNECTIONS`, for each node, from the environment.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -53,7 +53,10 @@ const workloads: Readonly<Record<string, (target: Target) => Promise<readonly Lo
   },
 };
 
-/** Returns a function that measures one turn of an operation, and returns microseconds of CPU time for each call. */
+/**
+ * Returns a function that measures one turn of an operation, and returns microseconds of CPU time for each
+ * call.
+ */
 function subject(servers: readonly TestServer[], credentials: Credentials, others: readonly number[]) {
   const ports = servers.map(({ endpoint }) => Number(new URL(endpoint).port));
   const server = [...servers.map(({ pid }) => pid), ...others];

@@ -1,4 +1,7 @@
-/** Measures the time and memory of a legal order on Linux: `npm run bench -- order GIB`. The aim is under 300 MiB. */
+/**
+ * Measures the time and memory of a legal order on Linux: `npm run bench -- order GIB`. The aim is under 300
+ * MiB.
+ */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
 import { join } from 'node:path';

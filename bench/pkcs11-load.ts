@@ -1,4 +1,7 @@
-/** An application that signs digests as fast as it can, on one thread, through the PKCS #11 module of its plan. */
+/**
+ * An application that signs digests as fast as it can, on one thread, through the PKCS #11 module of its
+ * plan.
+ */
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as turnOfTheLoop } from 'node:timers/promises';

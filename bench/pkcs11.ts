@@ -1,4 +1,7 @@
-/** Types for the part of pkcs11js that the benchmark uses. It is installed on demand, so its own are unavailable. */
+/**
+ * Types for the part of pkcs11js that the benchmark uses. It is installed on demand, so its own are
+ * unavailable.
+ */
 import { createRequire } from 'node:module';
 
 type Handle = Buffer;

@@ -1,4 +1,7 @@
-/** The yardstick for S3: a node:http server that only stores request bodies as files, and optionally syncs them. */
+/**
+ * The yardstick for S3: a node:http server that only stores request bodies as files, and optionally syncs
+ * them.
+ */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';

@@ -30,7 +30,9 @@ const columnsOf = (table: Table): readonly Column[] => [
   ...(table.rows.some((row) => peakOf(row) > 0) ? [memory] : []),
 ];
 
-/** Formats a number, with decimals below 100 so that the low request rates of large objects stay comparable. */
+/**
+ * Formats a number, with decimals below 100 so that the low request rates of large objects stay comparable.
+ */
 const amount = (value: number): string =>
   value !== 0 && value < 100 ? value.toFixed(value < 10 ? 2 : 1) : Math.round(value).toLocaleString('en-US');
 

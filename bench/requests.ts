@@ -35,7 +35,9 @@ export const kmsMessage = (operation: string, input: Input): Message => ({
   body: JSON.stringify(input),
 });
 
-/** Builds an S3 request with an unsigned payload, so that the server need not hash the body for the signature. */
+/**
+ * Builds an S3 request with an unsigned payload, so that the server need not hash the body for the signature.
+ */
 export const s3Message = (method: string, path: string, headers: Message['headers'] = {}): Message => ({
   service: 's3',
   method,
@@ -70,7 +72,10 @@ export const sign = async (
   return headers;
 };
 
-/** Signs and serializes a request. Its Content-Length includes `bodyBytes` more bytes, which the caller must send. */
+/**
+ * Signs and serializes a request. Its Content-Length includes `bodyBytes` more bytes, which the caller must
+ * send.
+ */
 export const wireRequest = async (target: Target, message: Message, bodyBytes = 0): Promise<Buffer> => {
   const { method, path, body = '' } = message;
   const fields = {

@@ -5,7 +5,10 @@ import type { OperationName } from './options.ts';
 export interface Row {
   readonly contender: string;
   readonly requestsPerSecond: number;
-  /** The median of the per-round ratios of this contender's rate to the yardstick's; undefined without a yardstick. */
+  /**
+   * The median of the per-round ratios of this contender's rate to the yardstick's; undefined without a
+   * yardstick.
+   */
   readonly ofYardstick: number | undefined;
   readonly requestsPerCpuSecond: number | undefined;
   readonly p50Ms: number;
@@ -44,7 +47,10 @@ export interface Report {
   readonly tables: readonly Table[];
 }
 
-/** Returns the value below which `share` (0 to 1) of the values lie, interpolated linearly; 0 for an empty list. */
+/**
+ * Returns the value below which `share` (0 to 1) of the values lie, interpolated linearly; 0 for an empty
+ * list.
+ */
 export const quantile = (values: readonly number[], share: number): number => {
   const sorted = values.toSorted((a, b) => a - b);
   const index = (sorted.length - 1) * share;
@@ -65,7 +71,10 @@ const ratios = (rounds: readonly Measurement[], yardstick: readonly Measurement[
 const medianOfAny = (values: readonly number[]): number | undefined =>
   values.length === 0 ? undefined : median(values);
 
-/** Combines a contender's rounds into one row. `yardstick` must be empty or have the same rounds in the same order. */
+/**
+ * Combines a contender's rounds into one row. `yardstick` must be empty or have the same rounds in the same
+ * order.
+ */
 export const summarise = (
   contender: string,
   rounds: readonly Measurement[],

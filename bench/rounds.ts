@@ -31,7 +31,9 @@ const hasMostConnections = (trial: Trial, trials: readonly Trial[]): boolean =>
 const isFirstOfSpecs = (trial: Trial, index: number, trials: readonly Trial[]): boolean =>
   trial.keySpec === undefined || trials.findIndex(({ operation }) => operation === trial.operation) === index;
 
-/** Runs unmeasured load first, so that the JIT compiler has optimized the code as in a long-running server. */
+/**
+ * Runs unmeasured load first, so that the JIT compiler has optimized the code as in a long-running server.
+ */
 const warmUp = async (group: Group, trials: readonly Trial[]): Promise<void> => {
   logProgress(`${group.name}: warming up`);
   for (const trial of trials.filter((each) => hasMostConnections(each, trials)).filter(isFirstOfSpecs)) {

@@ -33,7 +33,10 @@ export const freePort = async (): Promise<number> => {
   return port;
 };
 
-/** Creates a folder in bench/.cache. The system's temporary folder may be in memory, where syncs would cost nothing. */
+/**
+ * Creates a folder in bench/.cache. The system's temporary folder may be in memory, where syncs would cost
+ * nothing.
+ */
 const dataFolder = (name: string): string => {
   mkdirSync(benchPath('.cache'), { recursive: true });
   return mkdtempSync(benchPath('.cache', `${name}-data-`));
@@ -71,7 +74,9 @@ const stopChild = async (child: ChildProcess): Promise<void> => {
   clearTimeout(killTimer);
 };
 
-/** Starts the server on a free port with an empty folder. Rejects if it exits or is not ready within a minute. */
+/**
+ * Starts the server on a free port with an empty folder. Rejects if it exits or is not ready within a minute.
+ */
 export const startServer = async (contender: Contender, checkout: string): Promise<Server> => {
   const port = await freePort();
   const folder = dataFolder(contender.name);

@@ -1,7 +1,7 @@
 /**
- * The load generator for SoftHSM. It makes synchronous calls from one thread, which is the fastest way: asynchronous
- * calls take longer, and threads contend for its locks. It generates a random IV for each message, which PKCS #11
- * leaves to the caller.
+ * The load generator for SoftHSM. It makes synchronous calls from one thread, which is the fastest way:
+ * asynchronous calls take longer, and threads contend for its locks. It generates a random IV for each
+ * message, which PKCS #11 leaves to the caller.
  */
 import { randomBytes, randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';

@@ -17,7 +17,10 @@ export interface SoftHsm {
   readonly pkcs11js: string;
 }
 
-/** Finds the library, at SOFTHSM2_MODULE if that is set, and installs pkcs11js. Rejects if the library is missing. */
+/**
+ * Finds the library, at SOFTHSM2_MODULE if that is set, and installs pkcs11js. Rejects if the library is
+ * missing.
+ */
 export const installSoftHsm = async (): Promise<SoftHsm> => {
   const { SOFTHSM2_MODULE } = process.env;
   const library = (SOFTHSM2_MODULE === undefined ? places : [SOFTHSM2_MODULE]).find((path) =>
@@ -46,7 +49,9 @@ export const installSoftHsm = async (): Promise<SoftHsm> => {
   return { library, pkcs11js };
 };
 
-/** Runs `work` with an environment that points SoftHSM to a temporary token folder, then removes the folder. */
+/**
+ * Runs `work` with an environment that points SoftHSM to a temporary token folder, then removes the folder.
+ */
 export const withTokenFolder = async <T>(
   work: (env: { readonly SOFTHSM2_CONF: string }) => Promise<T>,
 ): Promise<T> => {

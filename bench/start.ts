@@ -1,8 +1,9 @@
 /**
- * Measures the time from `lockholm serve` to the answer of a first Encrypt, with one key and with many, on both stores,
- * after a stop and after SIGKILL. Usage: npm run bench -- start [--keys N] [--rounds N] [--against COMMIT]
- * `--against` compares with that commit on SQLite instead, and runs both from source, which is slower than the build.
- * The first run creates the keys through the API, and keeps them in the temporary folder for later runs.
+ * Measures the time from `lockholm serve` to the answer of a first Encrypt, with one key and with many, on
+ * both stores, after a stop and after SIGKILL. Usage: npm run bench -- start [--keys N] [--rounds N]
+ * [--against COMMIT] `--against` compares with that commit on SQLite instead, and runs both from source,
+ * which is slower than the build. The first run creates the keys through the API, and keeps them in the
+ * temporary folder for later runs.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';

@@ -1,6 +1,7 @@
 /**
- * Measures the tree over a journal of Encrypt-sized entries: what it costs the server, and `lockholm audit verify`.
- * Usage: npm run bench -- verify [ENTRIES]. Fails if a million entries need 30 s, or if the command needs 300 MiB.
+ * Measures the tree over a journal of Encrypt-sized entries: what it costs the server, and
+ * `lockholm audit verify`. Usage: npm run bench -- verify [ENTRIES]. Fails if a million entries need 30 s, or
+ * if the command needs 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
 import { HistoryFile } from '../src/server/log/history/history-file.ts';

@@ -10,7 +10,9 @@ export const logProgress = (text: string): void => console.error(text);
 const reasonOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).replaceAll(/\s+/g, ' ');
 
-/** Holds the options, tracks running servers so that `close` can stop them, and records skipped contenders. */
+/**
+ * Holds the options, tracks running servers so that `close` can stop them, and records skipped contenders.
+ */
 export class Workbench {
   readonly options: Options;
   /** Why each contender or group was skipped, by name. */

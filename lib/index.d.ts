@@ -19,7 +19,8 @@ export interface Lockholm {
 }
 
 /**
- * Starts `lockholm serve --dev` on a free port of the loopback address, with temporary data, and resolves when it is
- * ready. The server checks no signatures. It ignores `LOCKHOLM_...` variables and the project's `lockholm.yaml`.
+ * Starts `lockholm serve --dev` on a free port of the loopback address, with temporary data, and resolves
+ * when it is ready. The server checks no signatures. It ignores `LOCKHOLM_...` variables and the project's
+ * `lockholm.yaml`.
  */
 export function start(options?: StartOptions): Promise<Lockholm>;

@@ -1,6 +1,7 @@
 /**
- * Collects the site's pages: README.md, and everything that its links lead to. The documents are written for a
- * repository, so they also link to source files and folders. Each of those gets a page, and the site needs no other host.
+ * Collects the site's pages: README.md, and everything that its links lead to. The documents are written for
+ * a repository, so they also link to source files and folders. Each of those gets a page, and the site needs
+ * no other host.
  */
 import {
   cpSync,

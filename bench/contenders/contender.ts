@@ -14,8 +14,8 @@ export interface Contender {
   /** Installs the server into bench/.cache if necessary. Rejects with the reason if it is unavailable. */
   install(): Promise<void>;
   /**
-   * Returns the command that serves on 127.0.0.1:`port`, with its data in the empty `folder`. `checkout` has the source
-   * of the Lockholm to measure.
+   * Returns the command that serves on 127.0.0.1:`port`, with its data in the empty `folder`. `checkout` has
+   * the source of the Lockholm to measure.
    */
   command(port: number, folder: string, checkout: string): Command;
   /** A path that responds with a status below 500 once the server is ready. */

@@ -24,7 +24,10 @@ export const minio: Contender = {
   credentials: () => credentials,
 };
 
-/** The closest peer to Lockholm's SSE-S3. Its root key is in its own process, so it makes no call to a key service. */
+/**
+ * The closest peer to Lockholm's SSE-S3. Its root key is in its own process, so it makes no call to a key
+ * service.
+ */
 export const minioWithSseS3: Contender = {
   ...minio,
   name: 'minio-sse-s3',

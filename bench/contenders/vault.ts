@@ -1,4 +1,6 @@
-/** The transit engine of Vault, or of its fork OpenBao, in development mode: storage in memory, and no TLS. */
+/**
+ * The transit engine of Vault, or of its fork OpenBao, in development mode: storage in memory, and no TLS.
+ */
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** The custody report of a large installation, in which half the roles belong to workloads with web identities. */
+/**
+ * The custody report of a large installation, in which half the roles belong to workloads with web
+ * identities.
+ */
 import { Agent } from 'node:http';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
@@ -33,7 +36,9 @@ const trustOf = (index: number): string =>
         Condition: { StringEquals: { [`${ISSUER}:sub`]: `workload-${index}` } },
       });
 
-/** Creates the keys, and roles that may each decrypt with one of them. Returns the ARN of the last role's key. */
+/**
+ * Creates the keys, and roles that may each decrypt with one of them. Returns the ARN of the last role's key.
+ */
 async function fill(target: Target): Promise<string> {
   const iam = async (Action: string, input: Readonly<Record<string, string>>) => {
     const body = new URLSearchParams({ Action, Version: '2010-05-08', ...input }).toString();

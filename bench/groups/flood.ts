@@ -48,7 +48,8 @@ export const flood: Group = {
         const begun = Promise.withResolvers<void>();
         const flooding = measureTurn('load.ts', plan, {}, {}, begun.resolve);
         const [turn] = await Promise.all([begun.promise.then(() => idle.turn(seconds)), flooding]);
-        // This call waits behind what is left of the flood, and is throttled while that holds too much memory.
+        // This call waits behind what is left of the flood, and is throttled while that holds too much
+        // memory.
         for (let tries = 0; tries < DRAIN_TRIES; tries++)
           if (await call(hostile, 'ListAliases', {}).catch(() => sleep(1000))) break;
         return turn;

@@ -1,4 +1,7 @@
-/** A group compares contenders on the same operations. One of them is the yardstick, the baseline for the ratios. */
+/**
+ * A group compares contenders on the same operations. One of them is the yardstick, the baseline for the
+ * ratios.
+ */
 import type { Measurement } from '../measure.ts';
 import type { OperationName } from '../options.ts';
 import type { Workbench } from '../workbench.ts';
@@ -24,7 +27,10 @@ export interface Group {
   /** The baseline that `contenders` are compared with. It is always measured if it is available. */
   readonly yardstick: string;
   readonly contenders: readonly string[];
-  /** The contenders that are Lockholm. Errors from them or the yardstick invalidate the figures and fail the run. */
+  /**
+   * The contenders that are Lockholm. Errors from them or the yardstick invalidate the figures and fail the
+   * run.
+   */
   readonly ours: readonly string[];
   readonly operations: readonly OperationName[];
   /** Replaces the default duration of each unmeasured first turn. */

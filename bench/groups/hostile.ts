@@ -1,6 +1,6 @@
 /**
- * Measures how long one hostile request holds the server's event loop. Health checks run back to back during each
- * request, and the slowest of them counts as that request's latency.
+ * Measures how long one hostile request holds the server's event loop. Health checks run back to back during
+ * each request, and the slowest of them counts as that request's latency.
  */
 
 import type { MaybePromise } from '../../src/base/scheduling/maybe-promise.ts';

@@ -80,7 +80,8 @@ const trialsOf = (subjects: readonly SubjectOf[], { options }: Workbench): reado
 
 /**
  * AES-GCM under a key that is never exposed to the caller. SoftHSM is an in-process library that is called
- * synchronously, so it runs one call at a time at every concurrency setting. CPU time includes the calling process.
+ * synchronously, so it runs one call at a time at every concurrency setting. CPU time includes the calling
+ * process.
  */
 export const hsm: Group = {
   name: 'hsm',

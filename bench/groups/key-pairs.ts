@@ -1,4 +1,7 @@
-/** Operations with asymmetric and HMAC keys. A contender is omitted from the tables of key specs that it lacks. */
+/**
+ * Operations with asymmetric and HMAC keys. A contender is omitted from the tables of key specs that it
+ * lacks.
+ */
 import { randomBytes } from 'node:crypto';
 import { bare } from '../contenders/bare.ts';
 import type { Contender } from '../contenders/contender.ts';

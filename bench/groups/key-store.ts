@@ -19,7 +19,10 @@ const ON_DEVICE = 'softhsm-store';
 const PASSWORD = 'bench-password-1';
 const CONNECTS_WITHIN_MS = 60_000;
 
-/** Creates a cluster with two HSMs and the user that KMS logs in as. Returns its id, and that of its first HSM. */
+/**
+ * Creates a cluster with two HSMs and the user that KMS logs in as. Returns its id, and that of its first
+ * HSM.
+ */
 export const makeCluster = async (user: HsmUser, token?: TestToken) => {
   const { id, hsm } = await user.active(token && { TagList: [{ Key: DEVICE_TAG, Value: ON_DEVICE }] });
   const admin = await user.login(id, hsm);
@@ -88,7 +91,9 @@ const compare = async (
   return kmsTrials(subjects, bench);
 };
 
-/** Compares a key in a custom key store with an ordinary key on the same server. CPU time includes both HSMs. */
+/**
+ * Compares a key in a custom key store with an ordinary key on the same server. CPU time includes both HSMs.
+ */
 export const keyStore: Group = {
   name: 'key-store',
   yardstick: YARDSTICK,
@@ -102,7 +107,10 @@ export const keyStore: Group = {
     })),
 };
 
-/** Compares a store on SoftHSM with one on virtual HSMs. The aim is half the rate. CPU time includes the broker. */
+/**
+ * Compares a store on SoftHSM with one on virtual HSMs. The aim is half the rate. CPU time includes the
+ * broker.
+ */
 export const device: Group = {
   name: 'device',
   yardstick: IN_HSMS,

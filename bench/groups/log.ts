@@ -1,4 +1,7 @@
-/** The index by account, in this process. The tenant's events are spread evenly, so that each is in a block of its own. */
+/**
+ * The index by account, in this process. The tenant's events are spread evenly, so that each is in a block of
+ * its own.
+ */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createHistogram } from 'node:perf_hooks';
 import { FIRST_ACCOUNT, HOME_REGION } from '../../src/base/ids.ts';

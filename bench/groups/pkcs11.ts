@@ -1,4 +1,7 @@
-/** Applications that sign through p11-kit's module. CPU time includes the application and what the module starts. */
+/**
+ * Applications that sign through p11-kit's module. CPU time includes the application and what the module
+ * starts.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HSM_PORT, type HsmUser } from '../../test/support/cloudhsm.ts';
@@ -22,7 +25,9 @@ const ALONE = 'store-alone';
 const besideSigning = { RSA_2048: 'beside-rsa', ECC_NIST_P256: 'beside-ecdsa' } as const;
 const keySpecs = Object.keys(besideSigning) as SigningPlan['keySpec'][];
 const USER = { user: 'signer', password: 'bench-password-1' };
-/** How much longer the application signs than the key store is measured, whose load process must start first. */
+/**
+ * How much longer the application signs than the key store is measured, whose load process must start first.
+ */
 const OVERLAP_SECONDS = 2;
 /** Each turn starts a new bridge, whose code V8 optimizes only after thousands of calls. */
 const WARM_UP_MS = 4000;
@@ -78,7 +83,9 @@ export const pkcs11: Group = {
   },
 };
 
-/** A key store on a cluster in which an application signs. The aim is half its rate without the application. */
+/**
+ * A key store on a cluster in which an application signs. The aim is half its rate without the application.
+ */
 export const signing: Group = {
   name: 'signing',
   yardstick: ALONE,

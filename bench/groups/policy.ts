@@ -1,4 +1,6 @@
-/** Policy decisions, measured without a server. The yardstick is the set of policies in a typical KMS call. */
+/**
+ * Policy decisions, measured without a server. The yardstick is the set of policies in a typical KMS call.
+ */
 
 import { assertDefined, parseAccountId } from '../../src/base/ids.ts';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
@@ -24,7 +26,10 @@ const forUsers = (users: readonly string[], effect = 'Allow'): object => ({
 });
 const toAccount = { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' };
 
-/** Returns a key policy with the given number of statements. The last one delegates to the account's IAM policies. */
+/**
+ * Returns a key policy with the given number of statements. The last one delegates to the account's IAM
+ * policies.
+ */
 const keyPolicy = (statements: number): CompiledPolicy => {
   const others = Array.from({ length: statements - 1 }, (_, i) =>
     forUsers([user(i)], i % 5 === 4 ? 'Deny' : 'Allow'),

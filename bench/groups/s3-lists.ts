@@ -53,7 +53,9 @@ const fill = async (bucket: Bucket): Promise<void> => {
     throw new Error(`${bucket.name} returned the wrong listing`);
 };
 
-/** Fills a versioned bucket on each server, and returns a trial in which each request lists 1,000 versions. */
+/**
+ * Fills a versioned bucket on each server, and returns a trial in which each request lists 1,000 versions.
+ */
 export const listTrial = async (buckets: readonly Bucket[]): Promise<Trial> => {
   for (const bucket of buckets) await fill(bucket);
   return {

@@ -82,7 +82,10 @@ const fill = async (bucket: Bucket, size: Size): Promise<void> => {
   if (!expected.digest().equals(found.digest())) throw new Error(`${bucket.name} returned the wrong content`);
 };
 
-/** Starts a multipart upload and returns the paths of its parts. A plain file server gets ordinary paths instead. */
+/**
+ * Starts a multipart upload and returns the paths of its parts. A plain file server gets ordinary paths
+ * instead.
+ */
 const partPaths = async (bucket: Bucket): Promise<readonly string[]> => {
   const numbers = Array.from({ length: PARTS }, (_, index) => index + 1);
   if (!bucket.isS3) return numbers.map((number) => `/${bucket.name}/part-${number}`);
@@ -193,8 +196,8 @@ const make = async (bucket: Bucket, wanted: readonly Size[]): Promise<void> => {
 };
 
 /**
- * Compares object storage. Both Lockholm buckets are on one server, which syncs each object before it responds. SSE-KMS
- * uses a customer managed key, without a bucket key.
+ * Compares object storage. Both Lockholm buckets are on one server, which syncs each object before it
+ * responds. SSE-KMS uses a customer managed key, without a bucket key.
  */
 export const s3: Group = {
   name: 's3',

@@ -1,4 +1,6 @@
-/** Measures whether slow calls delay fast ones: Encrypt with and without concurrent RSA key pair generation. */
+/**
+ * Measures whether slow calls delay fast ones: Encrypt with and without concurrent RSA key pair generation.
+ */
 import { lockholm } from '../contenders/lockholm.ts';
 import { makeKey, makeWorkload } from '../workload.ts';
 import type { Group, Subject } from './group.ts';

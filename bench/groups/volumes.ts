@@ -1,8 +1,9 @@
 /**
- * Encrypted volumes beside nbdkit with its LUKS filter. Both use AES-256-XTS. A volume syncs each write before its
- * reply, and nbdkit gets a flush after each. Forcing FUA would be unfair: the filter then syncs every 512 bytes.
- * fio takes no pre-shared key, so it reaches both through the same relay, which adds TLS. `nbdkit-no-tls` needs no relay.
- * The images are written once before the measurement, and fit in the page cache. CPU time is the server's alone.
+ * Encrypted volumes beside nbdkit with its LUKS filter. Both use AES-256-XTS. A volume syncs each write
+ * before its reply, and nbdkit gets a flush after each. Forcing FUA would be unfair: the filter then syncs
+ * every 512 bytes. fio takes no pre-shared key, so it reaches both through the same relay, which adds TLS.
+ * `nbdkit-no-tls` needs no relay. The images are written once before the measurement, and fit in the page
+ * cache. CPU time is the server's alone.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

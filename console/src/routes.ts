@@ -1,4 +1,7 @@
-/** The only list of the console's areas, in the order of the navigation. See "Adding a page" in console/README.md. */
+/**
+ * The only list of the console's areas, in the order of the navigation. See "Adding a page" in
+ * console/README.md.
+ */
 import { type ComponentType, lazy } from 'react';
 
 export interface Area {

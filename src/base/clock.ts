@@ -12,8 +12,8 @@ const ISO_DATE = /^(\d{4}-\d\d-\d\d)(?:(T\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d
 const YEAR_10000 = Date.UTC(10_000, 0);
 
 /**
- * Parses an ISO 8601 date into milliseconds since the epoch, or returns undefined. Without a zone it is in UTC.
- * `Date.parse` alone would accept `1` and 31 February, and would use the server's time zone.
+ * Parses an ISO 8601 date into milliseconds since the epoch, or returns undefined. Without a zone it is in
+ * UTC. `Date.parse` alone would accept `1` and 31 February, and would use the server's time zone.
  */
 export function parseIsoDate(text: string): number | undefined {
   const [, day, time = 'T00:00', zone = 'Z'] = ISO_DATE.exec(text) ?? [];

@@ -1,6 +1,7 @@
 /**
- * The refusal of data from before version 0.3.0: docs/internals/decisions/compatibility.md. `server/convert/` finds such
- * data before a start. Readers below that folder use the sentence too, so that they never call such data damaged.
+ * The refusal of data from before version 0.3.0: docs/internals/decisions/compatibility.md. `server/convert/`
+ * finds such data before a start. Readers below that folder use the sentence too, so that they never call
+ * such data damaged.
  */
 
 /**

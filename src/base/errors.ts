@@ -1,6 +1,7 @@
 /**
- * An error that is returned to the client under its AWS error code. `fault` decides the HTTP status and whether SDKs
- * retry: client faults are 400 on the JSON protocols, server faults 5xx (KMS API reference, "Common Errors").
+ * An error that is returned to the client under its AWS error code. `fault` decides the HTTP status and
+ * whether SDKs retry: client faults are 400 on the JSON protocols, server faults 5xx (KMS API reference,
+ * "Common Errors").
  */
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';

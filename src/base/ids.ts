@@ -1,6 +1,6 @@
 /**
- * Identifiers, branded so that only the parse functions here can create them. Forms: AWS KMS API reference, "KeyId"
- * (key id, key ARN, alias name, alias ARN).
+ * Identifiers, branded so that only the parse functions here can create them. Forms: AWS KMS API reference,
+ * "KeyId" (key id, key ARN, alias name, alias ARN).
  */
 import { randomUUID } from 'node:crypto';
 
@@ -12,7 +12,8 @@ export type AccountId = Branded<'AccountId'>;
 /** Such as `eu-central-1`. */
 export type Region = Branded<'Region'>;
 /**
- * A UUID, or `mrk-` and 32 hexadecimal digits. Ids of keys are in lower case, so a UUID in upper case matches no key.
+ * A UUID, or `mrk-` and 32 hexadecimal digits. Ids of keys are in lower case, so a UUID in upper case matches
+ * no key.
  */
 export type KeyId = Branded<'KeyId'>;
 /** A name that begins with `alias/`. */
@@ -41,7 +42,8 @@ export const parseAliasName = parser<AliasName>(ALIAS);
 export const parseMaterialId = parser<MaterialId>(MATERIAL);
 
 /**
- * Returns a value that an earlier check guarantees. Throws TypeError if it is undefined, which is a programming error.
+ * Returns a value that an earlier check guarantees. Throws TypeError if it is undefined, which is a
+ * programming error.
  */
 export function assertDefined<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new TypeError(`invalid ${what}`);
@@ -68,7 +70,10 @@ export const aliasArn = ({ account, region }: AccountRegion, name: AliasName): s
 /** Returns the ARN that stands for a whole account in policies. */
 export const rootArn = (account: AccountId): string => `arn:${PARTITION}:iam::${account}:root`;
 
-/** The fields of `arn:<partition>:<service>:<region>:<account>:<resource>`. They are not validated, and may be empty. */
+/**
+ * The fields of `arn:<partition>:<service>:<region>:<account>:<resource>`. They are not validated, and may be
+ * empty.
+ */
 export type Arn = Readonly<Record<'partition' | 'service' | 'region' | 'account' | 'resource', string>>;
 
 /** Splits an ARN (IAM user guide, "ARN format"). Returns undefined if it lacks the prefix or a field. */
@@ -95,7 +100,8 @@ export interface KmsArn extends AccountRegion {
 }
 
 /**
- * Parses `arn:aws:kms:<region>:<account>:<resource>`. Returns undefined for anything but a KMS ARN of this partition.
+ * Parses `arn:aws:kms:<region>:<account>:<resource>`. Returns undefined for anything but a KMS ARN of this
+ * partition.
  */
 export function parseKmsArn(text: string): KmsArn | undefined {
   const arn = parseArn(text);
@@ -114,7 +120,10 @@ export const accountRegionPrefix = ({ account, region }: AccountRegion): string 
 /** The account that a server creates at its first start. */
 export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');
 
-/** Returns `logs.eu-west-1` for `logs.eu-west-1.amazonaws.com`, or undefined if the name is not that of a service. */
+/**
+ * Returns `logs.eu-west-1` for `logs.eu-west-1.amazonaws.com`, or undefined if the name is not that of a
+ * service.
+ */
 export const parseServicePrincipal = (name: string): string | undefined =>
   /^([a-z][a-z0-9.-]*)\.amazonaws\.com$/.exec(name)?.[1];
 

@@ -1,6 +1,7 @@
 /**
- * Structured logs: one JSON object a line, with time, level, message and fields. Callers MUST NOT log plaintext, keys,
- * tokens or secrets. An error is logged with its stack and causes, so no error message may contain them either.
+ * Structured logs: one JSON object a line, with time, level, message and fields. Callers MUST NOT log
+ * plaintext, keys, tokens or secrets. An error is logged with its stack and causes, so no error message may
+ * contain them either.
  */
 import { printableJson } from './text/printable.ts';
 

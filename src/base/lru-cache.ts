@@ -1,12 +1,14 @@
 /**
- * A cache that evicts the least recently used entries, approximately. Entries are in two generations. A hit in the old
- * one moves the entry to the young one. When the young one has half of the limit, the old one is dropped. So a hit
- * costs one look-up.
+ * A cache that evicts the least recently used entries, approximately. Entries are in two generations. A hit
+ * in the old one moves the entry to the young one. When the young one has half of the limit, the old one is
+ * dropped. So a hit costs one look-up.
  */
 export interface LruLimits<V> {
   /** The most memory that keys and values may take. The newest entry is kept even if it is larger. */
   readonly bytes: number;
-  /** Estimates the bytes that a value keeps alive, for hostile input too. MUST NOT change while it is cached. */
+  /**
+   * Estimates the bytes that a value keeps alive, for hostile input too. MUST NOT change while it is cached.
+   */
   readonly sizeOf: (value: V) => number;
   /** The largest number of entries. */
   readonly entries?: number;
@@ -111,8 +113,8 @@ const objectKeys = new WeakMap<object, string>();
 let lastObjectKey = 0;
 
 /**
- * Returns a cache key that no other object has. Use it for values that can be much larger than the row that they are
- * derived from, which a WeakMap would not bound.
+ * Returns a cache key that no other object has. Use it for values that can be much larger than the row that
+ * they are derived from, which a WeakMap would not bound.
  */
 export function cacheKeyOf(source: object): string {
   let key = objectKeys.get(source);

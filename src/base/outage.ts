@@ -15,7 +15,10 @@ export function isDiskFull(error: unknown): boolean {
   return false;
 }
 
-/** Whether the error was caused by a disk, database, bucket or engine that is unavailable or full. Such a cause can pass. */
+/**
+ * Whether the error was caused by a disk, database, bucket or engine that is unavailable or full. Such a
+ * cause can pass.
+ */
 export function isOutage(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const isUnavailable = error instanceof CodedError && error.code === 'unavailable';

@@ -1,6 +1,6 @@
 /**
- * Locates the entry points of Lockholm's processes and threads. In a clone they are TypeScript files. The published
- * package has one JavaScript file for each, with common code in `shared/` (tools/release/build.ts).
+ * Locates the entry points of Lockholm's processes and threads. In a clone they are TypeScript files. The
+ * published package has one JavaScript file for each, with common code in `shared/` (tools/release/build.ts).
  */
 import { extname, join } from 'node:path';
 
@@ -24,6 +24,8 @@ export const programs = [
   'server/platform/database/sqlite/erase-worker',
 ] as const;
 
-/** Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation. */
+/**
+ * Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation.
+ */
 export const programFile = (program: 'main' | (typeof programs)[number]): string =>
   join(programFolder, `${program}${extname(import.meta.filename)}`);

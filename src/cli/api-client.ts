@@ -1,4 +1,6 @@
-/** Sends the calls of commands to the public APIs, signed with a tenant's credentials. Calls are not retried. */
+/**
+ * Sends the calls of commands to the public APIs, signed with a tenant's credentials. Calls are not retried.
+ */
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import aws4 from 'aws4';
@@ -76,7 +78,10 @@ export class ApiClient {
     return this.#profile.endpoint;
   }
 
-  /** Calls an AWS JSON operation. `model` is a module of `base/aws/shapes/`. Blobs are bytes, and times are milliseconds. */
+  /**
+   * Calls an AWS JSON operation. `model` is a module of `base/aws/shapes/`. Blobs are bytes, and times are
+   * milliseconds.
+   */
   async call<M extends JsonModel, N extends NameIn<M>>(
     model: M,
     name: N,

@@ -1,6 +1,7 @@
 /**
- * Finds the endpoint and credentials for calls to the public APIs (AWS SDKs and Tools reference guide, "Shared config
- * and credentials files"). There is no default endpoint, so a call never goes to AWS by accident.
+ * Finds the endpoint and credentials for calls to the public APIs (AWS SDKs and Tools reference guide,
+ * "Shared config and credentials files"). There is no default endpoint, so a call never goes to AWS by
+ * accident.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -38,8 +39,9 @@ export const addProfileOptions = optionGroup((command) =>
 export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
 
 /**
- * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the user's
- * default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure if one is missing.
+ * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
+ * user's default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure
+ * if one is missing.
  */
 export async function loadProfile(
   options: ProfileOptions,
@@ -69,7 +71,10 @@ export async function loadProfile(
   };
 }
 
-/** Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they apply. */
+/**
+ * Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they
+ * apply.
+ */
 export async function findServer(options: ProfileOptions, env: ProfileSettings, settings: ProfileSettings) {
   // The data folder may belong to another user.
   const local: ProfileSettings = settings.endpoint_url
@@ -81,7 +86,9 @@ export async function findServer(options: ProfileOptions, env: ProfileSettings, 
   return { url, ca, local };
 }
 
-/** Returns advice if `error` is about an untrusted certificate, and AWS_CA_BUNDLE has the value `caOverride`. */
+/**
+ * Returns advice if `error` is about an untrusted certificate, and AWS_CA_BUNDLE has the value `caOverride`.
+ */
 export function caOverrideAdvice(error: unknown, caOverride: string | undefined): string | undefined {
   const isUntrusted = /self.signed certificate|unable to (?:verify|get)|certificate signature/.test(
     messageOf(error),

@@ -1,11 +1,17 @@
-/** Registers only the commands that a command line needs, because loading them all takes longer than most take to run. */
+/**
+ * Registers only the commands that a command line needs, because loading them all takes longer than most take
+ * to run.
+ */
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
 /** Imports a command, and adds it to its parent. */
 export type Register = (parent: Command) => Promise<unknown>;
 
-/** The commands by their words. A subcommand with a row of its own, such as `hsm host`, runs without its siblings. */
+/**
+ * The commands by their words. A subcommand with a row of its own, such as `hsm host`, runs without its
+ * siblings.
+ */
 export type CommandTable = ReadonlyMap<string, Register>;
 
 const HEADINGS = {
@@ -15,7 +21,10 @@ const HEADINGS = {
   Operate: ['account', 'custodians', 'orders', 'seal', 'backup', 'recover', 'admin'],
 };
 
-/** Adds what `words` call to `program`. Without a known first word it adds everything, for the help and its hints. */
+/**
+ * Adds what `words` call to `program`. Without a known first word it adds everything, for the help and its
+ * hints.
+ */
 export async function registerCommands(
   program: Command,
   table: CommandTable,
@@ -38,7 +47,10 @@ async function registerGroup(program: Command, table: CommandTable, name: string
   for (const [words, register] of table) if (group && words.startsWith(`${name} `)) await register(group);
 }
 
-/** Subcommands with a row were commands before version 0.3, as `reload` or `hsm-host`. Such a name answers with its place. */
+/**
+ * Subcommands with a row were commands before version 0.3, as `reload` or `hsm-host`. Such a name answers
+ * with its place.
+ */
 function registerMoved(program: Command, table: CommandTable, name: string): void {
   const places = [...table.keys()].filter(
     (words) => words.includes(' ') && (words.endsWith(` ${name}`) || words.replace(' ', '-') === name),

@@ -2,7 +2,10 @@ import { Failure } from './failure.ts';
 import { ask } from './hsm/prompt.ts';
 import { printNotice } from './output.ts';
 
-/** Shows what will happen, and asks unless `--yes` was given. Rejects with a Failure if the user does not agree. */
+/**
+ * Shows what will happen, and asks unless `--yes` was given. Rejects with a Failure if the user does not
+ * agree.
+ */
 export async function confirm(
   effects: readonly string[],
   question: string,

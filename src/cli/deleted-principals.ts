@@ -1,6 +1,6 @@
 /**
- * A policy shows a deleted user or role by its unique id, and cannot be saved with it. Commands that edit a policy
- * therefore drop these ids. No caller has them, so that changes no decision.
+ * A policy shows a deleted user or role by its unique id, and cannot be saved with it. Commands that edit a
+ * policy therefore drop these ids. No caller has them, so that changes no decision.
  */
 import { isUniqueId } from '../base/ids.ts';
 

@@ -8,7 +8,9 @@ export const EXIT_USAGE = 2;
 /** A backup, restore or rekey finished, but something is missing from it. */
 export const EXIT_INCOMPLETE = 3;
 
-/** An expected error of a command. Its message is shown to the user, and the process exits with `exitCode`. */
+/**
+ * An expected error of a command. Its message is shown to the user, and the process exits with `exitCode`.
+ */
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exitCode: number;

@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm`: a tenant's commands for its HSMs, over TLS that terminates inside the HSM. They are named as in
- * cloudhsm-cli.
+ * `lockholm hsm`: a tenant's commands for its HSMs, over TLS that terminates inside the HSM. They are named
+ * as in cloudhsm-cli.
  */
 import type { Command } from 'commander';
 import { registerActivate } from './hsm/activate.ts';

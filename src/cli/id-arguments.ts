@@ -11,7 +11,9 @@ export const ACCOUNT_HELP = 'its name, or its id of twelve digits';
 /** main.ts supplies this, so that a command without an account, such as `serve`, cannot load the client. */
 type LoadClient = () => Promise<typeof operatorClient>;
 
-/** Replaces the name in each argument or option called `account` by the account's id, before the command runs. */
+/**
+ * Replaces the name in each argument or option called `account` by the account's id, before the command runs.
+ */
 export function resolveAccountNames(program: Command, loadClient: LoadClient): void {
   program.hook('preAction', async (_, command) => {
     const { account, ...target } = command.opts() as Target & { readonly account?: string };
@@ -24,7 +26,10 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
   });
 }
 
-/** An id always means itself, even if another account has it as its name. Rejects unless one account has the name. */
+/**
+ * An id always means itself, even if another account has it as its name. Rejects unless one account has the
+ * name.
+ */
 async function findAccountId(
   given: string,
   { data, profile, endpointUrl }: Target,

@@ -20,7 +20,10 @@ import { showCostOfSeal, showNextSteps, showSecrets, showSharedDisks, startComma
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
-/** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/task-commands.md#setting-up-a-server. */
+/**
+ * Registers `lockholm init`: docs/operate/production.md, and
+ * docs/internals/decisions/task-commands.md#setting-up-a-server.
+ */
 export function registerInit(program: Command): void {
   const withOwn = program
     .command('init')

@@ -1,4 +1,7 @@
-/** The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so by default only their owner may open them. */
+/**
+ * The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so by default only their owner
+ * may open them.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -32,7 +35,10 @@ export interface SocketOwners {
   readonly group?: string | undefined;
 }
 
-/** Listens at the path. A socket that a killed process has left there is replaced; anything else causes a Failure. */
+/**
+ * Listens at the path. A socket that a killed process has left there is replaced; anything else causes a
+ * Failure.
+ */
 export async function listenPrivately(
   server: Server,
   path: string,
@@ -44,7 +50,8 @@ export async function listenPrivately(
       `${path} ${found.isSocket() ? 'is being served already' : 'exists'}. Choose another path with --socket.`,
     );
   if (found) await rm(path);
-  // The socket is bound before `listen` returns, so it never has a wider mode. A later chmod would follow links.
+  // The socket is bound before `listen` returns, so it never has a wider mode. A later chmod would follow
+  // links.
   const before = process.umask(group === undefined ? 0o177 : 0o117);
   server.listen(path);
   process.umask(before);

@@ -26,7 +26,9 @@ export type KeyOptions = ServerOptions & OptionsOf<typeof addKeyOptions>;
 
 export interface NewKey {
   readonly accountId: string;
-  /** For a new account, this is the administrator's key and `root` is the root's. Otherwise it is a root key. */
+  /**
+   * For a new account, this is the administrator's key and `root` is the root's. Otherwise it is a root key.
+   */
   readonly key: AccessKeySecret;
   readonly root?: AccessKeySecret;
   readonly endpoint: string;
@@ -34,7 +36,10 @@ export interface NewKey {
   readonly region: string;
 }
 
-/** Returns the members of a request that concern its join file. Rejects with a Failure if that could not be written. */
+/**
+ * Returns the members of a request that concern its join file. Rejects with a Failure if that could not be
+ * written.
+ */
 export async function joinInput({ out, url, ca, request }: KeyOptions & { readonly request?: string }) {
   if ((url ?? ca) !== undefined && (out ?? request) === undefined)
     throw new Failure('--url and --ca need --out or --request.', EXIT_USAGE);
@@ -48,8 +53,8 @@ export async function joinInput({ out, url, ca, request }: KeyOptions & { readon
 }
 
 /**
- * Checks that the profiles can be written; call it before creating the key. If `accountId` is not known yet, the
- * default profile name cannot be taken either.
+ * Checks that the profiles can be written; call it before creating the key. If `accountId` is not known yet,
+ * the default profile name cannot be taken either.
  */
 export async function checkKeyOptions(
   options: KeyOptions,
@@ -64,8 +69,8 @@ export async function checkKeyOptions(
 }
 
 /**
- * Writes a new key to the join file or the credentials file, or prints it. `--json` prints `answer`, without the secrets if they were
- * written to the file.
+ * Writes a new key to the join file or the credentials file, or prints it. `--json` prints `answer`, without
+ * the secrets if they were written to the file.
  */
 export async function deliverKey(
   options: KeyOptions,

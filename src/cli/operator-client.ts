@@ -15,8 +15,8 @@ const MAX_REPLY = 256 * 1024 * 1024;
 const SILENT_MS = 30_000;
 
 /**
- * Calls an operation of the server that runs on the folder `data`. Rejects with OperatorFailure if the server refuses
- * the call, and with Failure if it is unreachable or sends nothing for `silentMs`.
+ * Calls an operation of the server that runs on the folder `data`. Rejects with OperatorFailure if the server
+ * refuses the call, and with Failure if it is unreachable or sends nothing for `silentMs`.
  */
 export const callOperator = <Name extends OperatorName, const Given>(
   data: string,
@@ -26,7 +26,9 @@ export const callOperator = <Name extends OperatorName, const Given>(
   signal?: AbortSignal,
 ): Promise<OperatorOutput<Name>> => callUnchecked(data, operation, input, silentMs, signal);
 
-/** Like `callOperator`, without the compiler's checks. It is for an operation that is named only at run time. */
+/**
+ * Like `callOperator`, without the compiler's checks. It is for an operation that is named only at run time.
+ */
 export async function callUnchecked<Output>(
   data: string,
   operation: string,
@@ -44,7 +46,10 @@ export async function callUnchecked<Output>(
   throw new OperatorFailure(message, code, code === HELD ? JSON.parse(body).hold : undefined);
 }
 
-/** Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without one. */
+/**
+ * Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without
+ * one.
+ */
 export async function askServer<Name extends OperatorName, const Given>(
   data: string,
   operation: Name,
@@ -58,7 +63,9 @@ export async function askServer<Name extends OperatorName, const Given>(
   }
 }
 
-/** A sealed or held server's port is closed. If one runs on `data`, returns a new line with what it waits for. */
+/**
+ * A sealed or held server's port is closed. If one runs on `data`, returns a new line with what it waits for.
+ */
 export const sealedHint = (data: string): Promise<string> =>
   callOperator(data, 'DescribeSeal', {}, 2000).then(
     (state) => (state.Sealed ? `\nIn ${data}: ${waitingFor(state)}` : ''),
@@ -72,7 +79,10 @@ interface Unready {
   readonly hold?: Hold;
 }
 
-/** Returns why the server on `data` is not ready, if it answers so. Unlike a call, this needs no database. Never rejects. */
+/**
+ * Returns why the server on `data` is not ready, if it answers so. Unlike a call, this needs no database.
+ * Never rejects.
+ */
 const askHealth = (data: string): Promise<Unready | undefined> =>
   post(data, { method: 'GET', path: '/healthz', body: '', silentMs: 2000, signal: undefined })
     .then(({ status, body }) => (status === 503 ? (JSON.parse(body) as Unready) : undefined))

@@ -1,9 +1,9 @@
 /**
  * The types of options, inferred from the flags that define them, so that a misspelt flag is a type error.
  *
- * Each `.option()` returns the command with a type that has one more option, and `.action()` gives that type to its
- * function. So the calls must form one chain, and the action's parameters must have no annotation: a type whose
- * members are all optional would be accepted however they are spelt.
+ * Each `.option()` returns the command with a type that has one more option, and `.action()` gives that type
+ * to its function. So the calls must form one chain, and the action's parameters must have no annotation: a
+ * type whose members are all optional would be accepted however they are spelt.
  */
 import type { Command, OptionValues } from 'commander';
 
@@ -18,8 +18,8 @@ export interface OptionGroup<Added, Rest extends unknown[] = []> {
 }
 
 /**
- * The options of a group, or of the command that a function returns. If they are passed to a function with a type of
- * its own, give that type's keys as `_Needed`: each of them must then have a flag.
+ * The options of a group, or of the command that a function returns. If they are passed to a function with a
+ * type of its own, give that type's keys as `_Needed`: each of them must then have a flag.
  */
 export type OptionsOf<Source, _Needed extends keyof Inferred<Source> = never> = Inferred<Source>;
 
@@ -34,7 +34,10 @@ export const optionGroup = <Added extends OptionValues, Rest extends unknown[]>(
   add: (command: Command, ...rest: Rest) => { opts(): Added },
 ) => add as unknown as OptionGroup<Added, Rest>;
 
-/** Declares values that no flag in the chain defines, since a hook sets them or the table of settings has their flag. */
+/**
+ * Declares values that no flag in the chain defines, since a hook sets them or the table of settings has
+ * their flag.
+ */
 export const setElsewhere = <Values extends OptionValues>() =>
   ((command: Command) => command) as unknown as OptionGroup<Values>;
 

@@ -5,7 +5,9 @@ import { textTable } from './text-layout.ts';
 /** Prints text and a line feed. Line breaks in the text are preserved. */
 export const print = (text: string): void => console.log(printableLines(text));
 
-/** Prints each text on one line. Use it for names that clients choose, whose line feeds could forge output. */
+/**
+ * Prints each text on one line. Use it for names that clients choose, whose line feeds could forge output.
+ */
 export const printLines = (lines: readonly string[]): void => print(lines.map(printable).join('\n'));
 
 /** Writes hints to standard error, so that standard output has only the result. */

@@ -1,5 +1,6 @@
 /**
- * Adds a profile to an AWS credentials file. The checks run before the key is created, so that its secret is not lost.
+ * Adds a profile to an AWS credentials file. The checks run before the key is created, so that its secret is
+ * not lost.
  */
 import { access, constants, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -24,7 +25,10 @@ export function requireProfileName(name: string): string {
   throw new Failure('A profile name may have up to 128 letters, digits and . _ @ - characters.', EXIT_USAGE);
 }
 
-/** Rejects with a Failure if the file is not writable, already has the profile, or is accessible to other users. */
+/**
+ * Rejects with a Failure if the file is not writable, already has the profile, or is accessible to other
+ * users.
+ */
 export async function checkProfileLocation(file: string, profile: string | undefined): Promise<void> {
   const text = await read(file);
   await access(text === undefined ? dirname(file) : file, constants.W_OK).catch((error) => {

@@ -34,8 +34,8 @@ const NOT_FOR_TENANTS =
 export type FindData = (flags: Flags) => string;
 
 /**
- * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment or the
- * settings file.
+ * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
+ * or the settings file.
  */
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
@@ -61,8 +61,9 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
   command.options.some((option) => option.attributeName() === name);
 
 /**
- * Makes the settings of `lockholm init` the default of `--config`, unless the command is about another data folder.
- * A command that starts a server never gets them, because a trial would then use the real seal and backup.
+ * Makes the settings of `lockholm init` the default of `--config`, unless the command is about another data
+ * folder. A command that starts a server never gets them, because a trial would then use the real seal and
+ * backup.
  */
 function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
@@ -73,7 +74,10 @@ function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void
     command.setOptionValueWithSource('config', config, 'cli');
 }
 
-/** A data folder names the server that commands send key material to. The rule is that of Linux's `protected_symlinks`. */
+/**
+ * A data folder names the server that commands send key material to. The rule is that of Linux's
+ * `protected_symlinks`.
+ */
 function mayBePlanted(path: string): boolean {
   try {
     const parent = statSync(dirname(path));
@@ -137,8 +141,8 @@ function exitOnBrokenPipe(): void {
 const NODE = 26;
 
 /**
- * Throws a Failure if Node is too old to sandbox the engines. The permission model of Node 24 does not restrict the
- * network.
+ * Throws a Failure if Node is too old to sandbox the engines. The permission model of Node 24 does not
+ * restrict the network.
  */
 export function requireNode(version: string): void {
   if (Number.parseInt(version, 10) >= NODE) return;

@@ -1,4 +1,7 @@
-/** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
+/**
+ * The one way out when a server's data has gone back in time, or contradicts its journal:
+ * docs/operate/recover.md.
+ */
 
 import type { Command } from 'commander';
 import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';

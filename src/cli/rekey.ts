@@ -1,4 +1,7 @@
-/** `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
+/**
+ * `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys
+ * record its progress.
+ */
 
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../base/aws/shapes/kms.ts';
@@ -151,7 +154,10 @@ async function copyAll(plan: CopyPlan, scope: Scope, show: (text: string) => voi
   };
 }
 
-/** Only the operator can list backups. Returns undefined for other users, or if the calls may go to another server. */
+/**
+ * Only the operator can list backups. Returns undefined for other users, or if the calls may go to another
+ * server.
+ */
 async function findBackups(
   { endpoint }: ApiClient,
   data: string,

@@ -127,7 +127,10 @@ function showReady(served: ServerSummary): void {
   print(lines.join('\n'));
 }
 
-/** `npm run up` starts the server with a channel, on which it waits for the console's address before it builds that. */
+/**
+ * `npm run up` starts the server with a channel, on which it waits for the console's address before it builds
+ * that.
+ */
 async function showConsole(served: ServerSummary): Promise<void> {
   const { consoleUrl } = served;
   if (consoleUrl === undefined) return;
@@ -144,8 +147,9 @@ async function showConsole(served: ServerSummary): Promise<void> {
 }
 
 /**
- * Runs `lockholm console`, with the access key that the user can read in the data folder. Rejects if that is missing or
- * refused. It is another process, because this one has the root key and should load no client of the APIs.
+ * Runs `lockholm console`, with the access key that the user can read in the data folder. Rejects if that is
+ * missing or refused. It is another process, because this one has the root key and should load no client of
+ * the APIs.
  */
 async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
   const env = {

@@ -16,8 +16,9 @@ export function asUsageError<T>(read: () => T): T {
 }
 
 /**
- * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or ./lockholm.yaml. The
- * last must belong to this user or to root, because another user could plant one in a shared folder.
+ * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or
+ * ./lockholm.yaml. The last must belong to this user or to root, because another user could plant one in a
+ * shared folder.
  */
 export function findSettingsFile(flag: string | undefined): string | undefined {
   return flag ?? process.env.LOCKHOLM_CONFIG ?? (isOwnFile(DEFAULT_FILE) ? DEFAULT_FILE : undefined);

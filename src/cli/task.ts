@@ -1,4 +1,7 @@
-/** Shared parts of the commands that perform a whole task through the public APIs (docs/internals/decisions/task-commands.md). */
+/**
+ * Shared parts of the commands that perform a whole task through the public APIs
+ * (docs/internals/decisions/task-commands.md).
+ */
 
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -22,8 +25,8 @@ export type TaskOptions = ProfileOptions & Pick<ServerOptions, 'json'>;
 export const showStep = (step: string): void => printNotice(`${step}...`);
 
 /**
- * Runs `work`, and passes it the path of a file in which it may record its progress. Rejects with a Failure if another
- * command of this user is working on `subject`.
+ * Runs `work`, and passes it the path of a file in which it may record its progress. Rejects with a Failure
+ * if another command of this user is working on `subject`.
  */
 export async function withTaskLock<T>(
   api: ApiClient,
@@ -93,7 +96,10 @@ export interface TaskResult {
   readonly subject: string;
 }
 
-/** Prints the result, and one line about its custody. The task is done, so a failure to get the answer is only reported. */
+/**
+ * Prints the result, and one line about its custody. The task is done, so a failure to get the answer is only
+ * reported.
+ */
 export async function finishTask(options: TaskOptions, result: TaskResult): Promise<void> {
   if (options.json) printJson(result.data);
   else {
@@ -108,7 +114,8 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
   const endpointUrl = (await loadProfile(options)).endpoint.origin;
   const asTenant = { ...options, endpointUrl };
-  // Without a profile, the printed command would ask the server of the data folder, which a tenant does not have.
+  // Without a profile, the printed command would ask the server of the data folder, which a tenant does not
+  // have.
   const target = options.profile !== undefined || existsSync(options.data) ? options : asTenant;
   await (await import('./custody/report.ts')).printSummary(asTenant, subject, target);
 }

@@ -27,7 +27,9 @@ export function textTable(
 /** Longer words are identifiers, which may be split across lines. */
 const LONG_WORD = 26;
 
-/** Returns column widths that fit. The widest columns shrink first, and words are split only as a last resort. */
+/**
+ * Returns column widths that fit. The widest columns shrink first, and words are split only as a last resort.
+ */
 function columnWidths(cells: readonly (readonly string[])[], available: number): readonly number[] {
   const columns = Array.from({ length: Math.max(...cells.map((row) => row.length)) }, (_, i) => i);
   const longest = (parts: (cell: string) => readonly string[]) =>

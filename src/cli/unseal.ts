@@ -42,8 +42,9 @@ export function registerUnseal(program: Command): void {
 }
 
 /**
- * Staff can read the encrypted shares, and could collect the decrypted ones with a socket of their own. The server's
- * socket admits only its own user and root, and the staff's socket belongs to root, so no other owner is needed.
+ * Staff can read the encrypted shares, and could collect the decrypted ones with a socket of their own. The
+ * server's socket admits only its own user and root, and the staff's socket belongs to root, so no other
+ * owner is needed.
  */
 async function requireTrustedSocket(data: string): Promise<void> {
   const socket = await findOperatorSocket(data);
@@ -61,7 +62,9 @@ async function readShare(): Promise<string> {
   throw new Failure(`Name your key with --identity, or run: ${WITH_AGE}`, EXIT_USAGE);
 }
 
-/** Returns the shares that the keys in the file `path` can decrypt. Rejects with a Failure if there is none. */
+/**
+ * Returns the shares that the keys in the file `path` can decrypt. Rejects with a Failure if there is none.
+ */
 export async function decryptShares(
   path: string,
   identities: string,

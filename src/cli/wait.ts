@@ -57,7 +57,9 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
   });
 }
 
-/** Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it. */
+/**
+ * Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it.
+ */
 async function untilReady(options: Options, configured: string, namesServer: boolean): Promise<string> {
   const { env } = process;
   const seconds = Number(options.timeout);

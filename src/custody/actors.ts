@@ -10,7 +10,10 @@ export interface Actor {
   readonly id: string;
   readonly kind: string;
   readonly parties: readonly string[];
-  /** Whether all its parties belong to the operator, and so can call on the operator's root and service account. */
+  /**
+   * Whether all its parties belong to the operator, and so can call on the operator's root and service
+   * account.
+   */
   readonly isOperators: boolean;
 }
 
@@ -19,7 +22,9 @@ export const UNDECLARED_LAW = 'undeclared law';
 
 const AUTHORITY = 'authority:';
 
-/** Returns the government under a law: an actor made up of all the parties that it can order, including yours. */
+/**
+ * Returns the government under a law: an actor made up of all the parties that it can order, including yours.
+ */
 export const governmentUnder = ({ world, parties }: Judged, law: string): Actor => ({
   id: AUTHORITY + law,
   kind: 'authority',
@@ -31,7 +36,9 @@ export const governmentUnder = ({ world, parties }: Judged, law: string): Actor 
 export const lawOfGovernment = (id: string): string | undefined =>
   id.startsWith(AUTHORITY) ? id.slice(AUTHORITY.length) : undefined;
 
-/** Returns the operator as a whole, then each party, then the authorities. Actors without parties are omitted. */
+/**
+ * Returns the operator as a whole, then each party, then the authorities. Actors without parties are omitted.
+ */
 export function actorsOf(judged: Judged): readonly Actor[] {
   const { world, parties, everybody } = judged;
   const named = everybody.filter((party) => party !== UNKNOWN_PARTY);

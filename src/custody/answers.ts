@@ -31,7 +31,8 @@ export type Verdict =
 const order: readonly Letter[] = ['O', 'K', 'H', 'X', 'T', '?'];
 
 /**
- * Formats a verdict for a table cell: `alone`, `2 of 3`, `O or T`. A trailing dot means that the actor holds no part.
+ * Formats a verdict for a table cell: `alone`, `2 of 3`, `O or T`. A trailing dot means that the actor holds
+ * no part.
  */
 export function cellText(verdict: Verdict, actor: Actor): string {
   if (verdict.answer !== 'needs') return verdict.answer;
@@ -64,8 +65,8 @@ function lettersOf(ways: readonly Way[], actor: Actor): readonly (readonly Lette
 }
 
 /**
- * Returns the letters to show. The operator's people can call on its root and service account, so for them `O` is
- * omitted if other parties are needed too.
+ * Returns the letters to show. The operator's people can call on its root and service account, so for them
+ * `O` is omitted if other parties are needed too.
  */
 function visibleLetters(letters: ReadonlySet<Letter>, { isOperators }: Actor): readonly Letter[] {
   const all = order.filter((letter) => letters.has(letter));

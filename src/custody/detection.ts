@@ -6,7 +6,8 @@ import { goal, type Judged, type Question } from './judge.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
 /**
- * The rules whose actions are logged: export, use by credential and use by approval. The others read memory or disk.
+ * The rules whose actions are logged: export, use by credential and use by approval. The others read memory
+ * or disk.
  */
 const loggedRules = new Set<number>([
   ruleNumbers.wrappingRevealsMaterial,

@@ -6,15 +6,17 @@ import type { Judged } from './judge.ts';
 import { ANYBODY, OBJECT_KEY, UNENCRYPTED } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
-/** `because` continues a sentence that begins with the party's name. `settle` is a sentence in the imperative. */
+/**
+ * `because` continues a sentence that begins with the party's name. `settle` is a sentence in the imperative.
+ */
 export type Doubt = Pick<FactOf<'unproven'>, 'because' | 'settle'>;
 
 export const NEW_DATA = 'Use a new key and bucket for new data, because what was read stays read.';
 export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.';
 
 /**
- * Returns the first doubt about a coalition, with the party that it concerns, which may be `anybody`. There is one
- * whenever a verdict of that coalition is `not known`.
+ * Returns the first doubt about a coalition, with the party that it concerns, which may be `anybody`. There
+ * is one whenever a verdict of that coalition is `not known`.
  */
 export function doubtOf(
   { world, materials }: Judged,

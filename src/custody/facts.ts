@@ -37,7 +37,9 @@ export const vocabulary = {
   sealedmem: { host: 'text' },
   /** The party can act as this user of the operating system. */
   account: { party: 'text', user: 'text' },
-  /** The party reaches only the operator's socket, and cannot act as the server's user: docs/operate/staff.md. */
+  /**
+   * The party reaches only the operator's socket, and cannot act as the server's user: docs/operate/staff.md.
+   */
   confined: { party: 'text' },
   /** The party can connect to the process over the network. */
   net: { party: 'text', process: 'text' },
@@ -147,7 +149,9 @@ export type FactWithoutBasis = { [Name in FactName]: Omit<FactOf<Name>, 'basis'>
 /** The value of `under` for a secret that is stored in plaintext. */
 export const CLEAR = 'clear';
 
-/** The kinds of party that have a special meaning in the report. Any other party is shown by its name only. */
+/**
+ * The kinds of party that have a special meaning in the report. Any other party is shown by its name only.
+ */
 export const partyKinds = [
   'staff',
   'service-account',

@@ -1,6 +1,6 @@
 /**
- * Parties that could once copy a key but no longer have access to the server, such as a previous hosting company. A
- * copy also decrypts data that is encrypted later, so the answer for them is "not known".
+ * Parties that could once copy a key but no longer have access to the server, such as a previous hosting
+ * company. A copy also decrypts data that is encrypted later, so the answer for them is "not known".
  */
 
 import type { Actor } from './actors.ts';
@@ -35,7 +35,10 @@ export function exposuresToFormerParties(each: Each): readonly FactOf<'ever'>[] 
   );
 }
 
-/** Rule 22: returns the secrets that the actor may have kept, if they would let it succeed alone. Otherwise none. */
+/**
+ * Rule 22: returns the secrets that the actor may have kept, if they would let it succeed alone. Otherwise
+ * none.
+ */
 export function keptSecrets(judged: Judged, actor: Actor, question: Question): readonly string[] {
   const { world, classes, materials } = judged;
   const kept = exposuresToFormerParties((name) => world.each(name))

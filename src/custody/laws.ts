@@ -1,6 +1,7 @@
 /**
- * The laws that a party can be under: the countries and territories of ISO 3166-1, the EU and the EEA. `Intl` supplies
- * only their names, because it lacks the EEA and accepts regions that have no law, such as the United Nations.
+ * The laws that a party can be under: the countries and territories of ISO 3166-1, the EU and the EEA. `Intl`
+ * supplies only their names, because it lacks the EEA and accepts regions that have no law, such as the
+ * United Nations.
  */
 
 import { didYouMean } from '../base/text/did-you-mean.ts';
@@ -20,7 +21,9 @@ export const allLaws: readonly Law[] = codes(`EU EEA
   SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ
   UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW`);
 
-/** The direct parts of each law. A territory counts as a part wherever an order from the whole might reach it. */
+/**
+ * The direct parts of each law. A territory counts as a part wherever an order from the whole might reach it.
+ */
 const parts: Readonly<Record<string, string>> = {
   EEA: 'EU IS LI NO',
   EU: 'AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT RO SE SI SK',

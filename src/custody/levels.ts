@@ -1,6 +1,6 @@
 /**
- * The five levels of an answer to "Can they read it without you?" (docs/reference/custody.md, "Levels"). The API, the
- * command line, the console and the reports all use them.
+ * The five levels of an answer to "Can they read it without you?" (docs/reference/custody.md, "Levels"). The
+ * API, the command line, the console and the reports all use them.
  */
 
 import type { CompareEncryptionResponse, EncryptionWay, Level } from '../base/aws/shapes/lockholm.ts';
@@ -46,7 +46,10 @@ export const levelStyles: Readonly<Record<Level, LevelStyle>> = {
   no: { words: 'No', meaning: 'They have nothing that would help.', colour: 'green', exitCode: 0 },
 };
 
-/** Returns the words of a level. `whom` names the parties that are needed, and matters only for "Only through". */
+/**
+ * Returns the words of a level. `whom` names the parties that are needed, and matters only for "Only
+ * through".
+ */
 export const levelWords = (level: Level, whom = 'you'): string =>
   level === 'only-through' ? `${levelStyles[level].words} ${whom}` : levelStyles[level].words;
 
@@ -88,7 +91,10 @@ export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict
 export const levelOf = ({ M, U, P }: Verdicts): Level =>
   worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
 
-/** Parses a level, given as `for-now` or as its words, such as `Yes, for now`. Returns undefined for other text. */
+/**
+ * Parses a level, given as `for-now` or as its words, such as `Yes, for now`. Returns undefined for other
+ * text.
+ */
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
   return levels.find((level) =>
@@ -97,8 +103,8 @@ export function parseLevel(text: string): Level | undefined {
 }
 
 /**
- * Whether an answer fails a check whose limit is the given level or a worse one. An answer that is not known may be
- * the worst, so it fails every check.
+ * Whether an answer fails a check whose limit is the given level or a worse one. An answer that is not known
+ * may be the worst, so it fails every check.
  */
 export const failsLimit = (level: Level, limit: Level): boolean =>
   level === 'not-known' || compareLevels(level, limit) <= 0;
@@ -124,7 +130,9 @@ export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionRespon
   return open.find((column) => Parties[column]?.Actor.startsWith('authority:')) ?? open[0] ?? 0;
 }
 
-/** Joins the parts of an answer into one or two paragraphs. `after` is the answer that the next step promises. */
+/**
+ * Joins the parts of an answer into one or two paragraphs. `after` is the answer that the next step promises.
+ */
 export function answerParagraphs(
   [answer, because, noticed]: readonly [string, string, string],
   next: string,
@@ -135,8 +143,8 @@ export function answerParagraphs(
 }
 
 /**
- * Returns how many rows a cell of the comparison spans, or 0 if it belongs to the block above it. Equal cells are
- * merged, so that ways which change nothing form one block.
+ * Returns how many rows a cell of the comparison spans, or 0 if it belongs to the block above it. Equal cells
+ * are merged, so that ways which change nothing form one block.
  */
 export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
   const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);

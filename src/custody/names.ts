@@ -1,4 +1,7 @@
-/** The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md, "Names"). */
+/**
+ * The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md,
+ * "Names").
+ */
 
 import { OPERATOR, partyKinds } from './facts.ts';
 
@@ -81,10 +84,14 @@ export const unlockName = (cluster: string): string => `unlock:${cluster}`;
 export const recoveryKeyName = (cluster: string, host: string): string =>
   `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
-/** The files with a cluster's unlock code and administrator's password, and the copies that may outlast them. */
+/**
+ * The files with a cluster's unlock code and administrator's password, and the copies that may outlast them.
+ */
 export const SECRETS_FOLDER = 'secrets-folder';
 export const SECRETS_COPY = 'secrets-copy';
-/** All keys of a cluster outside custom key stores. They share a name because listing them requires a login. */
+/**
+ * All keys of a cluster outside custom key stores. They share a name because listing them requires a login.
+ */
 export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
 export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;
 export const cryptoUserName = (cluster: string): string => `crypto-user:${cluster}`;

@@ -50,7 +50,10 @@ export class Parties {
   isSupposed = (party: string): boolean => this.kind(party).startsWith('thief');
 }
 
-/** Encodes the current facts about each party, without its name. Parties with equal signatures are interchangeable. */
+/**
+ * Encodes the current facts about each party, without its name. Parties with equal signatures are
+ * interchangeable.
+ */
 export function signatures(facts: readonly Fact[], parties: readonly string[]): ReadonlyMap<string, string> {
   const factsByParty = new Map<string, Set<string>>(parties.map((party) => [party, new Set()]));
   for (const fact of facts) {

@@ -1,13 +1,16 @@
 /**
- * Groups subjects whose facts differ only in names, journal entries and times. They have the same verdicts, so each
- * group is evaluated once.
+ * Groups subjects whose facts differ only in names, journal entries and times. They have the same verdicts,
+ * so each group is evaluated once.
  */
 import { createHash } from 'node:crypto';
 import { type Fact, factsOfKind } from './facts.ts';
 import { exposuresToFormerParties } from './former-parties.ts';
 import type { Subject } from './judge.ts';
 
-/** Facts that differ for each key and are left out of the hash. Exposures to former parties are added separately. */
+/**
+ * Facts that differ for each key and are left out of the hash. Exposures to former parties are added
+ * separately.
+ */
 const history = new Set<Fact['fact']>(['ever', 'handed']);
 
 /** Returns a hash that is equal for subjects with equivalent facts. */
@@ -28,7 +31,9 @@ export function verdictGroupOf(facts: readonly Fact[], subject: Subject): string
 
 const DIGITS = 16;
 
-/** Maps the names of the subject, its keys and its materials to placeholders, numbered in order of appearance. */
+/**
+ * Maps the names of the subject, its keys and its materials to placeholders, numbered in order of appearance.
+ */
 function ownNames(facts: readonly Fact[], subject: Subject): ReadonlyMap<unknown, string> {
   const names = [
     ...Object.values(subject),

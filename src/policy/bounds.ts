@@ -1,6 +1,7 @@
 /**
- * Decides about a set of requests by calling `decide` twice. A test whose result differs within the set is *open*. First
- * open tests hold in every Allow and fail in every Deny, then the reverse. This is sound because `decide` is monotone.
+ * Decides about a set of requests by calling `decide` twice. A test whose result differs within the set is
+ * *open*. First open tests hold in every Allow and fail in every Deny, then the reverse. This is sound
+ * because `decide` is monotone.
  */
 import type { ConditionValues } from '../base/aws/call.ts';
 import { BudgetExceeded, StepBudget } from '../base/scheduling/step-budget.ts';
@@ -52,7 +53,10 @@ export interface Bounds {
   readonly conditions: readonly string[];
 }
 
-/** Returns whether none, some or all of the requests are allowed. In doubt, or if the budget runs out, it is `maybe`. */
+/**
+ * Returns whether none, some or all of the requests are allowed. In doubt, or if the budget runs out, it is
+ * `maybe`.
+ */
 export function bounds(
   set: RequestSet,
   subject: PolicySubject,
@@ -166,7 +170,9 @@ class Rounding {
     };
   }
 
-  /** Describes the open tests of resource and conditions. Returns undefined if one fails for the whole set. */
+  /**
+   * Describes the open tests of resource and conditions. Returns undefined if one fails for the whole set.
+   */
   #openTests(statement: CompiledStatement): readonly string[] | undefined {
     const { not = false, values = [] } = statement.source.resource ?? {};
     const covered = this.#resource(statement, not);
@@ -199,7 +205,9 @@ class Rounding {
     return truths.includes(OPEN) ? OPEN : not;
   }
 
-  /** A test is open if it reads a key that is not fixed. New keys and operators therefore need no code here. */
+  /**
+   * A test is open if it reads a key that is not fixed. New keys and operators therefore need no code here.
+   */
   #run(test: Test): Truth {
     const before = this.#openReads;
     const result = test(this.request);

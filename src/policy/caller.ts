@@ -1,6 +1,7 @@
 /**
- * Derives from a caller's ARN the names that statements can match, and the condition keys that describe the caller.
- * Source: IAM user guide, "AWS global condition context keys" and "Variables and tags", table of principal values.
+ * Derives from a caller's ARN the names that statements can match, and the condition keys that describe the
+ * caller. Source: IAM user guide, "AWS global condition context keys" and "Variables and tags", table of
+ * principal values.
  */
 import { type AccountId, parseAccountId, parseArn } from '../base/ids.ts';
 import { type PolicyPrincipal, principalName } from './principal.ts';
@@ -27,7 +28,10 @@ export const anonymousCaller: PolicyCaller = {
   },
 };
 
-/** Returns a caller without an account: an AWS service, or an identity provider whose token is exchanged for a role. */
+/**
+ * Returns a caller without an account: an AWS service, or an identity provider whose token is exchanged for a
+ * role.
+ */
 export function outsideCaller(kind: 'Service' | 'Federated', name: string): PolicyCaller {
   return {
     principal: { ...PRINCIPAL_WITHOUT_ACCOUNT, names: [principalName(kind, name), principalName(kind, '*')] },
@@ -37,7 +41,8 @@ export function outsideCaller(kind: 'Service' | 'Federated', name: string): Poli
 }
 
 /**
- * Returns the caller for the ARN of a root, user, role or session, or undefined. A role represents all its sessions.
+ * Returns the caller for the ARN of a root, user, role or session, or undefined. A role represents all its
+ * sessions.
  */
 export function callerByArn(arn: string): PolicyCaller | undefined {
   const { partition, service = '', account: number = '', resource = '' } = parseArn(arn) ?? {};

@@ -57,7 +57,9 @@ export interface CompiledPolicy {
   readonly text?: string;
 }
 
-/** Compiles a validated document, and splits its statements by effect. `name` identifies it in explanations. */
+/**
+ * Compiles a validated document, and splits its statements by effect. `name` identifies it in explanations.
+ */
 export function compilePolicy({ statements, variables }: PolicyDocument, name: string): CompiledPolicy {
   const compiled = (effect: Statement['effect']): readonly CompiledStatement[] =>
     statements.flatMap((statement, position) =>
@@ -116,8 +118,8 @@ export function compileActions({ not, values }: Values): (action: string, budget
 }
 
 /**
- * A pattern with an unresolved variable matches nothing. Under NotResource that would widen an Allow, so in that case
- * the statement applies only if it is a Deny.
+ * A pattern with an unresolved variable matches nothing. Under NotResource that would widen an Allow, so in
+ * that case the statement applies only if it is a Deny.
  */
 export function compileResources(
   resource: Values | undefined,
@@ -153,8 +155,8 @@ function compileResource(text: string, variables: boolean): Comparison {
 }
 
 /**
- * Condition keys that end in a tag key or an encryption context key. Those are case-sensitive but condition keys are
- * not, so the tags `Team` and `team` both supply values for `aws:ResourceTag/team`.
+ * Condition keys that end in a tag key or an encryption context key. Those are case-sensitive but condition
+ * keys are not, so the tags `Team` and `team` both supply values for `aws:ResourceTag/team`.
  */
 const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 

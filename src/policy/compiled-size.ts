@@ -5,7 +5,9 @@ const CHARACTER_BYTES = 16;
 /** The matcher of one value. The largest is that of an ARN, which has a pattern for each of its six parts. */
 const MATCHER_BYTES = 1000;
 
-/** Returns an upper estimate in bytes. A comma or a brace comes before every value, condition and variable. */
+/**
+ * Returns an upper estimate in bytes. A comma or a brace comes before every value, condition and variable.
+ */
 export function compiledSize({ text = '' }: Pick<CompiledPolicy, 'text'>): number {
   let matchers = 0;
   for (const character of text) if (character === ',' || character === '{') matchers += 1;

@@ -28,8 +28,8 @@ export interface Policies {
 export interface PolicySubject {
   readonly resourceAccount: AccountId | undefined;
   /**
-   * Whether identity-based policies count only if the resource policy delegates to them. This is true for KMS keys and
-   * for assuming roles.
+   * Whether identity-based policies count only if the resource policy delegates to them. This is true for KMS
+   * keys and for assuming roles.
    */
   readonly policyIsRequired: boolean;
 }
@@ -56,11 +56,12 @@ const implicitDeny = (...kinds: PolicyKind[]): Decision => ({ outcome: 'implicit
 const allowedBy = (...by: Allowance[]): Decision => ({ outcome: 'allowed', by });
 
 /**
- * Evaluates a request. An explicit Deny in any policy wins, and every level of control policies must allow the request.
+ * Evaluates a request. An explicit Deny in any policy wins, and every level of control policies must allow
+ * the request.
  *
- * Within one account, a resource policy that names the caller itself is then sufficient. Otherwise the caller needs an
- * Allow in an identity-based policy, unless it is a root user or a same-account resource policy names the role or user
- * behind its session. Its boundary and session policies must allow the request too.
+ * Within one account, a resource policy that names the caller itself is then sufficient. Otherwise the caller
+ * needs an Allow in an identity-based policy, unless it is a root user or a same-account resource policy
+ * names the role or user behind its session. Its boundary and session policies must allow the request too.
  *
  * Across accounts, and with `policyIsRequired`, the resource policy or a grant must also allow the request.
  */

@@ -1,16 +1,17 @@
 /**
- * Parses policy documents into typed statements. Source: IAM user guide, "Grammar of the IAM JSON policy language".
- * Unknown elements and operators are rejected when a policy is saved, because ignoring a condition during evaluation
- * could grant access that it was meant to prevent.
+ * Parses policy documents into typed statements. Source: IAM user guide, "Grammar of the IAM JSON policy
+ * language". Unknown elements and operators are rejected when a policy is saved, because ignoring a condition
+ * during evaluation could grant access that it was meant to prevent.
  */
 import { findDuplicateKey } from '../base/text/duplicate-key.ts';
 import { isObject } from '../base/text/json.ts';
 import { operatorNamed } from './operators.ts';
 
 /**
- * Where a policy is attached, which determines the required and forbidden elements. KMS accepts `key` statements that
- * lack Action or Resource or have a malformed resource; they have no effect. For `new-identity`, actions and resources
- * are left to iam/identity-policy.ts, which validates them in AWS's order.
+ * Where a policy is attached, which determines the required and forbidden elements. KMS accepts `key`
+ * statements that lack Action or Resource or have a malformed resource; they have no effect. For
+ * `new-identity`, actions and resources are left to iam/identity-policy.ts, which validates them in AWS's
+ * order.
  */
 export type Attachment = 'identity' | 'new-identity' | 'resource' | 'trust' | 'key';
 
@@ -97,7 +98,9 @@ const CONDITION_KEY = /^[a-zA-Z0-9.-]+(?:\/[^\p{Cc}:]*)?:[^\p{Cc}]+$/u;
 const IDENTITY_ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9.-]+:[\x20-\x39\x3b-\x7e]+)$/;
 const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
 
-/** Parses the JSON text of a policy. Throws PolicyError. The running time depends only on the text's length. */
+/**
+ * Parses the JSON text of a policy. Throws PolicyError. The running time depends only on the text's length.
+ */
 export function parsePolicy(text: string, attachment: Attachment): PolicyDocument {
   const document = parseJson(text, attachment);
   const repeated = findDuplicateKey(text);
@@ -116,7 +119,9 @@ function parseJson(text: string, attachment: Attachment): unknown {
   }
 }
 
-/** Validates a policy that is already parsed, and so cannot be checked for duplicate keys. Throws PolicyError. */
+/**
+ * Validates a policy that is already parsed, and so cannot be checked for duplicate keys. Throws PolicyError.
+ */
 export function readPolicy(document: unknown, attachment: Attachment): PolicyDocument {
   if (!isObject(document)) throw new PolicyError('A policy must be a JSON object.');
   refuseUnknown(document, POLICY_ELEMENTS, 'the policy');

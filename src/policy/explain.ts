@@ -78,8 +78,8 @@ const denying = (request: AccessRequest, policies: Policies): readonly Found[] =
   );
 
 /**
- * Returns the journal's record of an allowance. The object is cached per statement, so that it is serialised only once.
- * A resource has only one policy, so its name is omitted.
+ * Returns the journal's record of an allowance. The object is cached per statement, so that it is serialised
+ * only once. A resource has only one policy, so its name is omitted.
  */
 export function recordedAllowance({ kind, statement }: Allowance): RecordedStatement {
   if (statement === undefined) return BY_GRANT;
@@ -104,9 +104,9 @@ const MAX_STATEMENTS = 8;
 const MAX_DETAILS = 3 * 1024;
 
 /**
- * Returns the journal's record of a refusal: the statements that denied the request or, for an implicit deny, the Allow
- * statements whose conditions failed. If the resource belongs to another account (`isForeign`), that account's
- * statements are omitted, because the record goes into the caller's log.
+ * Returns the journal's record of a refusal: the statements that denied the request or, for an implicit deny,
+ * the Allow statements whose conditions failed. If the resource belongs to another account (`isForeign`),
+ * that account's statements are omitted, because the record goes into the caller's log.
  */
 export function recordedRefusal(
   decision: Exclude<Decision, { outcome: 'allowed' }>,

@@ -1,6 +1,6 @@
 /**
- * Requests whose outcome no policy can change. The services enforce these rules themselves, each with its own error, so
- * `lockholm policy decide` applies them from this table.
+ * Requests whose outcome no policy can change. The services enforce these rules themselves, each with its own
+ * error, so `lockholm policy decide` applies them from this table.
  */
 import type { AccessRequest } from './compile.ts';
 

@@ -1,10 +1,14 @@
-/** The form in which AWS returns key, bucket and trust policies. It returns identity-based policies as they were sent. */
+/**
+ * The form in which AWS returns key, bucket and trust policies. It returns identity-based policies as they
+ * were sent.
+ */
 import { parseAccountId, rootArn } from '../base/ids.ts';
 import { isObject } from '../base/text/json.ts';
 
 /**
- * Returns an equivalent policy in which Statement is a list, other lists of one are strings, account ids are root ARNs,
- * and condition values are strings. Malformed parts are kept, because early versions stored policies unchecked.
+ * Returns an equivalent policy in which Statement is a list, other lists of one are strings, account ids are
+ * root ARNs, and condition values are strings. Malformed parts are kept, because early versions stored
+ * policies unchecked.
  */
 export const normalisePolicy = (policy: unknown): unknown =>
   mapMembers(policy, (value, name) =>
@@ -34,6 +38,8 @@ function mapValues(value: unknown, map: (text: string) => string): unknown {
   return values.length === 1 ? values[0] : values;
 }
 
-/** Escapes the characters above U+00FF in a policy's JSON, because KMS and IAM accept them only in that form. */
+/**
+ * Escapes the characters above U+00FF in a policy's JSON, because KMS and IAM accept them only in that form.
+ */
 export const escapeWideCharacters = (json: string): string =>
   json.replaceAll(/[\u0100-\uffff]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -2,17 +2,25 @@
 import { type Condition, parsePolicy } from './document.ts';
 import { lowerCase } from './pattern.ts';
 
-/** Claims that tell one customer of an issuer from another. The audience does not: a client can ask for any. */
+/**
+ * Claims that tell one customer of an issuer from another. The audience does not: a client can ask for any.
+ */
 const IDENTIFYING =
   /:(?:sub|email|groups|job_workflow_ref|repository|repository_id|repository_owner|repository_owner_id|project_path|namespace_id)$/;
 
-/** Whether a condition admits only certain customers of an issuer. `repo:*` admits all, `*@example.com` does not. */
+/**
+ * Whether a condition admits only certain customers of an issuer. `repo:*` admits all, `*@example.com` does
+ * not.
+ */
 export const limitsClaim = ({ operator, key, values }: Condition): boolean =>
   /^(?:ForAnyValue:)?String(?:Equals|Like|EqualsIgnoreCase)$/.test(operator) &&
   IDENTIFYING.test(lowerCase(key)) &&
   values.every(namesCustomer);
 
-/** A wildcard must leave the customer's name whole, because anybody can register `acme-evil` to match `repo:acme*`. */
+/**
+ * A wildcard must leave the customer's name whole, because anybody can register `acme-evil` to match
+ * `repo:acme*`.
+ */
 const namesCustomer = (pattern: string): boolean =>
   !/[*?$]/.test(pattern) ||
   /^\*@[\w.-]+$/.test(pattern) ||

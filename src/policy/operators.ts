@@ -13,8 +13,8 @@ import {
 } from './pattern.ts';
 
 /**
- * Compares a request value with a policy value. Returns undefined if a variable is unresolved or the request value has
- * the wrong type for the operator.
+ * Compares a request value with a policy value. Returns undefined if a variable is unresolved or the request
+ * value has the wrong type for the operator.
  */
 export type Comparison = (value: string, evaluation: Evaluation) => boolean | undefined;
 
@@ -74,7 +74,10 @@ const arn: OperatorRow = {
 const parseNumber = (value: string): number | undefined =>
   /^[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)$/.test(value) ? Number(value) : undefined;
 
-/** Parses the ISO 8601 forms in W3C's note on date and time, or epoch seconds. Returns milliseconds since the epoch. */
+/**
+ * Parses the ISO 8601 forms in W3C's note on date and time, or epoch seconds. Returns milliseconds since the
+ * epoch.
+ */
 function parseDate(value: string): number | undefined {
   if (/^[0-9]{5,}(?:\.[0-9]+)?$/.test(value)) return Number(value) * 1000;
   if (
@@ -206,7 +209,9 @@ const negations: ReadonlyMap<string, string> = new Map([
 
 const NAME = /^(?:(ForAllValues|ForAnyValue):)?([A-Za-z]+?)(IfExists)?$/;
 
-/** Parses an operator name with its quantifier and IfExists suffix. Returns undefined for an unknown operator. */
+/**
+ * Parses an operator name with its quantifier and IfExists suffix. Returns undefined for an unknown operator.
+ */
 export function operatorNamed(name: string): ConditionOperator | undefined {
   const [, quantifier, base = '', ifExists] = NAME.exec(name) ?? [];
   const positive = negations.get(base);

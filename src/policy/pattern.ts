@@ -1,6 +1,6 @@
 /**
- * Matches request values against policy strings, which may contain wildcards and policy variables. Source: IAM user
- * guide, "Variables and tags" and "Resource".
+ * Matches request values against policy strings, which may contain wildcards and policy variables. Source:
+ * IAM user guide, "Variables and tags" and "Resource".
  */
 import type { ConditionValues } from '../base/aws/call.ts';
 import type { StepBudget } from '../base/scheduling/step-budget.ts';
@@ -29,8 +29,8 @@ export function valuesOfKey(key: string, { context, budget }: Evaluation): Condi
 }
 
 /**
- * Compiled patterns represent `*` and `?` by noncharacters, which are reserved for internal use (Unicode, section
- * 23.7). A literal `*` in the value of a variable is therefore never mistaken for a wildcard.
+ * Compiled patterns represent `*` and `?` by noncharacters, which are reserved for internal use (Unicode,
+ * section 23.7). A literal `*` in the value of a variable is therefore never mistaken for a wildcard.
  */
 const ANY = '\ufffe';
 const ONE = '\uffff';
@@ -93,7 +93,9 @@ export interface PatternOptions {
   readonly variables: boolean;
 }
 
-/** Compiles a policy string. If variables are enabled, `${*}`, `${?}` and `${$}` stand for literal characters. */
+/**
+ * Compiles a policy string. If variables are enabled, `${*}`, `${?}` and `${$}` stand for literal characters.
+ */
 export function compilePattern(text: string, { wildcards, variables }: PatternOptions): Pattern {
   const literal = (part: string): string =>
     wildcards ? part.replaceAll('*', ANY).replaceAll('?', ONE) : part;
@@ -114,8 +116,8 @@ export const compileWildcards = (text: string): Glob =>
   toGlob(text.replaceAll('*', ANY).replaceAll('?', ONE));
 
 /**
- * Substitutes the pattern's variables. Returns undefined if a variable has no value or several ("Variables and tags":
- * an unresolved variable invalidates the statement).
+ * Substitutes the pattern's variables. Returns undefined if a variable has no value or several ("Variables
+ * and tags": an unresolved variable invalidates the statement).
  */
 export function fillIn(pattern: Pattern, evaluation: Evaluation): Glob | undefined {
   if ('plain' in pattern) return pattern;
@@ -137,7 +139,9 @@ function resolve({ key, fallback }: Variable, evaluation: Evaluation): string | 
   return values.length === 1 && value !== undefined && !WILDCARDS.test(value) ? value : undefined;
 }
 
-/** The limit on backtracking, in steps per character of pattern and text. Beyond it, the automaton takes over. */
+/**
+ * The limit on backtracking, in steps per character of pattern and text. Beyond it, the automaton takes over.
+ */
 const MAX_STEPS = 8;
 
 /** Whether the part of `text` from `start` to `end` matches. */
@@ -155,8 +159,8 @@ export function matches(
 }
 
 /**
- * Backtracks only to the last `*`, which typically takes two or three steps per character. A tenant could craft input
- * that makes this slow, so it falls back to `matchesByAutomaton` at `MAX_STEPS`.
+ * Backtracks only to the last `*`, which typically takes two or three steps per character. A tenant could
+ * craft input that makes this slow, so it falls back to `matchesByAutomaton` at `MAX_STEPS`.
  */
 function matchesWildcards(
   pattern: string,
@@ -197,8 +201,8 @@ function matchesWildcards(
 const widthAt = (text: string, at: number): number => ((text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1);
 
 /**
- * Matches by bit-parallel simulation of the pattern's automaton, which advances 64 states per step for any pattern
- * (Navarro and Raffinot, "Flexible Pattern Matching in Strings", section 4.3).
+ * Matches by bit-parallel simulation of the pattern's automaton, which advances 64 states per step for any
+ * pattern (Navarro and Raffinot, "Flexible Pattern Matching in Strings", section 4.3).
  */
 function matchesByAutomaton(wildcards: string, text: string, budget: StepBudget): boolean {
   budget.spend(text.length * (VALUE_STEPS + (wildcards.length >> 4)) + 2 * VALUE_STEPS * wildcards.length);
@@ -231,7 +235,9 @@ const ARN_PARTS = 6;
 /** An ARN as a pattern, whose parts are compared one by one. */
 export type ArnPattern = readonly Pattern[];
 
-/** Splits an ARN pattern at colons, except within a variable or the resource. Missing parts match anything. */
+/**
+ * Splits an ARN pattern at colons, except within a variable or the resource. Missing parts match anything.
+ */
 export function compileArnPattern(text: string, variables: boolean): ArnPattern {
   const parts: string[] = [];
   let start = 0;
@@ -250,8 +256,8 @@ export function compileArnPattern(text: string, variables: boolean): ArnPattern 
 }
 
 /**
- * Whether an ARN matches part by part. A wildcard does not match a colon, except in the resource (IAM user guide, "ARN
- * condition operators"). Returns undefined if a variable is unresolved.
+ * Whether an ARN matches part by part. A wildcard does not match a colon, except in the resource (IAM user
+ * guide, "ARN condition operators"). Returns undefined if a variable is unresolved.
  */
 export function matchesArn(pattern: ArnPattern, arn: string, evaluation: Evaluation): boolean | undefined {
   let start = 0;
@@ -265,6 +271,8 @@ export function matchesArn(pattern: ArnPattern, arn: string, evaluation: Evaluat
   return true;
 }
 
-/** Lower-cases ASCII letters only. `toLowerCase` would turn some other characters, such as U+212A, into ASCII. */
+/**
+ * Lower-cases ASCII letters only. `toLowerCase` would turn some other characters, such as U+212A, into ASCII.
+ */
 export const lowerCase = (name: string): string =>
   name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());

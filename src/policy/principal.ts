@@ -1,6 +1,6 @@
 /**
- * Whether a statement names the principal of a request. Source: IAM user guide, "Principal", "NotPrincipal" and
- * "Policy evaluation logic", step 3.
+ * Whether a statement names the principal of a request. Source: IAM user guide, "Principal", "NotPrincipal"
+ * and "Policy evaluation logic", step 3.
  */
 import type { AccountId } from '../base/ids.ts';
 import type { Principals } from './document.ts';
@@ -16,9 +16,9 @@ export interface PolicyPrincipal {
 }
 
 /**
- * How closely a statement matches the caller. Within one account, a `caller` match needs none of the caller's own
- * policies. A `source` match is limited by boundary and session policies. An `account` match delegates the decision to
- * the account's identity-based policies.
+ * How closely a statement matches the caller. Within one account, a `caller` match needs none of the caller's
+ * own policies. A `source` match is limited by boundary and session policies. An `account` match delegates
+ * the decision to the account's identity-based policies.
  */
 export type PrincipalMatch = 'caller' | 'source' | 'account';
 
@@ -31,7 +31,10 @@ export type PrincipalMatcher = (
 const ANYONE = 'AWS:*';
 const ROOT_NAME = /^AWS:([0-9]{12}):root$/;
 
-/** Partition and service are ignored when principals are compared. So is the path, which session ARNs do not have. */
+/**
+ * Partition and service are ignored when principals are compared. So is the path, which session ARNs do not
+ * have.
+ */
 const ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(?:((?:user|role)\/)(?:.*\/)?)?([^/].*)$/s;
 
 /** Returns the canonical form of a principal's name, in which statements and callers are compared. */
@@ -42,7 +45,10 @@ export function principalName(kind: string, name: string): string {
   return account === undefined ? `AWS:${name}` : `AWS:${account}:${type}${rest}`;
 }
 
-/** Compiles Principal or NotPrincipal. A Deny with NotPrincipal always applies to callers that have a boundary. */
+/**
+ * Compiles Principal or NotPrincipal. A Deny with NotPrincipal always applies to callers that have a
+ * boundary.
+ */
 export function compilePrincipals({ not, values }: Principals, effect: 'Allow' | 'Deny'): PrincipalMatcher {
   const listed = new Set(values.map(({ kind, name }) => principalName(kind, name)));
   const anyone = listed.has(ANYONE);

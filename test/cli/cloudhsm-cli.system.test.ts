@@ -1,4 +1,7 @@
-/** Lines in the syntax of cloudhsm-cli (AWS CloudHSM user guide, "Reference for CloudHSM CLI commands"), run by `lockholm hsm`. */
+/**
+ * Lines in the syntax of cloudhsm-cli (AWS CloudHSM user guide, "Reference for CloudHSM CLI commands"), run
+ * by `lockholm hsm`.
+ */
 import assert from 'node:assert/strict';
 import {
   constants,

@@ -1,4 +1,6 @@
-/** `lockholm hsm` against an impostor that has a certificate from the customer's CA but is not in the cluster. */
+/**
+ * `lockholm hsm` against an impostor that has a certificate from the customer's CA but is not in the cluster.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../src/base/ids.ts';

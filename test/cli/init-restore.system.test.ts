@@ -1,4 +1,7 @@
-/** Bad input and interruptions of `lockholm init --restore`. test/system/platforms/lost-machines.platform.test.ts loses real machines. */
+/**
+ * Bad input and interruptions of `lockholm init --restore`.
+ * test/system/platforms/lost-machines.platform.test.ts loses real machines.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

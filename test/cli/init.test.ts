@@ -1,4 +1,7 @@
-/** `lockholm init` up to its first write, and the checks of `doctor`. test/system/platforms/production.platform.test.ts has a whole run. */
+/**
+ * `lockholm init` up to its first write, and the checks of `doctor`.
+ * test/system/platforms/production.platform.test.ts has a whole run.
+ */
 import '../support/separate-disks.ts';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

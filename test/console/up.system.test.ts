@@ -30,7 +30,9 @@ function outputUntil(child: ChildProcessWithoutNullStreams, pattern: RegExp): Pr
   });
 }
 
-/** Returns what a server prints when it starts. It is stopped after the test, by Ctrl-C if it has a terminal. */
+/**
+ * Returns what a server prints when it starts. It is stopped after the test, by Ctrl-C if it has a terminal.
+ */
 function serve(t: TestContext, command: readonly string[], hasTerminal: boolean): Promise<string> {
   const line = `exec ${command.map((word) => `'${word}'`).join(' ')}`;
   const child = hasTerminal ? spawn('script', ['-qec', line, '/dev/null']) : spawn('sh', ['-c', line]);

@@ -18,16 +18,19 @@ export const custodians = ['approver-1', 'approver-2', 'approver-3'] as const;
 
 export interface Arrangement {
   /**
-   * The rights of staff: everything that the server's user can do, since staff can open the operator's socket;
-   * only the command, which creates access keys; or using a key once custodians approve, if a process enforced
-   * that.
+   * The rights of staff: everything that the server's user can do, since staff can open the operator's
+   * socket; only the command, which creates access keys; or using a key once custodians approve, if a process
+   * enforced that.
    */
   readonly staff: 'user' | 'command' | 'approved';
   readonly seal: 'file' | 'passphrase' | 'quorum' | 'tenant';
   /** Whether the data folder has the file `credentials`. */
   readonly credentialsFile: boolean;
   readonly running: boolean;
-  /** The material of KMS itself: made there, imported (with or without knowing its origin), or only in the HSM. */
+  /**
+   * The material of KMS itself: made there, imported (with or without knowing its origin), or only in the
+   * HSM.
+   */
   readonly inKms: 'made' | 'imported' | 'imported with receipt' | 'never';
   readonly deleted: boolean;
   /** Backups of KMS that still hold the material. */
@@ -190,7 +193,9 @@ function sealOf(a: Arrangement): readonly FactWithoutBasis[] {
   }
 }
 
-/** SSE-S3's object keys lie under the account's S3 root, SSE-KMS's under the key's material: one step more. */
+/**
+ * SSE-S3's object keys lie under the account's S3 root, SSE-KMS's under the key's material: one step more.
+ */
 function kmsMaterial(a: Arrangement): readonly FactWithoutBasis[] {
   const wrapping = a.sse === 's3' ? 's3-root' : 'domain-key';
   const root =
@@ -231,7 +236,8 @@ const origins = {
 } as const;
 
 /**
- * Facts about uses of the key through the front: by a credential, or by an operator's act that custodians approve.
+ * Facts about uses of the key through the front: by a credential, or by an operator's act that custodians
+ * approve.
  */
 function useFacts(a: Arrangement): readonly FactWithoutBasis[] {
   const usable = a.running && !a.deleted && (a.inKms !== 'never' || a.hsm?.connected === true);
@@ -253,7 +259,9 @@ function useFacts(a: Arrangement): readonly FactWithoutBasis[] {
   ];
 }
 
-/** A cluster: its store and its backups lie under a storage key, that under the tenant's unlock credential. */
+/**
+ * A cluster: its store and its backups lie under a storage key, that under the tenant's unlock credential.
+ */
 function hsmFacts(a: Arrangement, hsm: Hsm): readonly FactWithoutBasis[] {
   const host = hsm.host === 'operator' ? 'host' : 'tenant-host';
   const gone = hsm.state === 'deleted, backup kept';

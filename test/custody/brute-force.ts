@@ -1,6 +1,7 @@
 /**
- * The rules again, the slow way: for one coalition at a time, straight from the facts, until nothing is added. It
- * shares no code with the evaluator but the facts' types, and finds verdicts by trying every coalition.
+ * The rules again, the slow way: for one coalition at a time, straight from the facts, until nothing is
+ * added. It shares no code with the evaluator but the facts' types, and finds verdicts by trying every
+ * coalition.
  */
 import type { Fact, FactName, FactOf } from '../../src/custody/facts.ts';
 

@@ -1,4 +1,6 @@
-/** One fact changed changes the cells that rest on it and no others: whole tables are compared, all actors. */
+/**
+ * One fact changed changes the cells that rest on it and no others: whole tables are compared, all actors.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';

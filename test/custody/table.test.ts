@@ -1,4 +1,7 @@
-/** Tests the parts beside the verdicts: who would notice, later builds, exposures, ways, full words, and limits. */
+/**
+ * Tests the parts beside the verdicts: who would notice, later builds, exposures, ways, full words, and
+ * limits.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { actorsOf } from '../../src/custody/actors.ts';

@@ -1,4 +1,7 @@
-/** The worked cases, each cell exactly. docs/internals/decisions/custody-truths.md says where an attempt corrected one. */
+/**
+ * The worked cases, each cell exactly. docs/internals/decisions/custody-truths.md says where an attempt
+ * corrected one.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Subject } from '../../src/custody/judge.ts';
@@ -9,8 +12,8 @@ import { type Access, alone, both, needs, onlyThrough } from './verdicts.ts';
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'] as const;
 
 /**
- * Material / use for each of the actors. The first cell is of staff that may run nothing but the command; other staff is the
- * server's user, and has what the service account has.
+ * Material / use for each of the actors. The first cell is of staff that may run nothing but the command;
+ * other staff is the server's user, and has what the service account has.
  */
 type Case = readonly [name: string, arrangement: Partial<Arrangement>, ...cells: readonly Access[]];
 

@@ -1,4 +1,6 @@
-/** Derives hostile inputs from valid ones. Random bytes alone would rarely get past a parser's first check. */
+/**
+ * Derives hostile inputs from valid ones. Random bytes alone would rarely get past a parser's first check.
+ */
 import type { Random } from '../support/random.ts';
 
 const WORDS = [

@@ -1,4 +1,7 @@
-/** Every parser that a stranger, a tenant or a peer can reach. test/house/parsers.test.ts keeps the list complete. */
+/**
+ * Every parser that a stranger, a tenant or a peer can reach. test/house/parsers.test.ts keeps the list
+ * complete.
+ */
 import type { Targets } from './target.ts';
 import { outsideTargets } from './targets/outside.ts';
 import { peerTargets } from './targets/peers.ts';

@@ -28,7 +28,10 @@ export const ofText = (
   ...seeds: readonly string[]
 ): Target => ofBytes((input) => parse(input.toString()), isRefusal, ...seeds);
 
-/** Cuts an input in two, as a network may. The place depends only on the input, so that a finding can be repeated. */
+/**
+ * Cuts an input in two, as a network may. The place depends only on the input, so that a finding can be
+ * repeated.
+ */
 export function inPieces(input: Buffer): Buffer[] {
   const at = input.reduce((sum, byte) => sum + byte, 0) % (input.length + 1);
   return [input.subarray(0, at), input.subarray(at)];

@@ -1,4 +1,7 @@
-/** The types of a command's options come from its flags (src/cli/options.ts). These rules keep them from being bypassed. */
+/**
+ * The types of a command's options come from its flags (src/cli/options.ts). These rules keep them from being
+ * bypassed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Command } from 'commander';
@@ -8,7 +11,10 @@ import { codeOnly, read, sourceFiles } from './source.ts';
 const filesWhere = (breaksRule: (code: string) => boolean): readonly string[] =>
   sourceFiles().filter((path) => path.startsWith('src/cli/') && breaksRule(codeOnly(read(path))));
 
-/** Returns the text without what is inside its brackets. It ends before the first bracket that it did not open. */
+/**
+ * Returns the text without what is inside its brackets. It ends before the first bracket that it did not
+ * open.
+ */
 function outerLevel(text: string): string {
   let depth = 0;
   let outer = '';

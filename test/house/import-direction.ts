@@ -15,8 +15,8 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs to the
- * first layer that matches.
+ * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs
+ * to the first layer that matches.
  */
 const layers: Readonly<Record<string, readonly string[]>> = {
   'keys/': ['algorithms/', 'pkcs11/', 'engine/', 'hsm/', 'seal/', 'hsm-host/', 'volume-host/'],
@@ -63,7 +63,10 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };
 
-/** Code that handles key material, and the only code that may import it. `open` is its interface for all others. */
+/**
+ * Code that handles key material, and the only code that may import it. `open` is its interface for all
+ * others.
+ */
 const closed = [
   { folder: 'keys/algorithms/', users: ['keys/engine/', 'keys/hsm/'], open: [] },
   { folder: 'keys/engine/', users: ['keys/seal/file/'], open: ['keys/engine/protocol/'] },

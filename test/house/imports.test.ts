@@ -42,7 +42,10 @@ const loadedBy = (path: string): string[] =>
     .filter((to) => to.startsWith('.'))
     .map((to) => join(dirname(path), to));
 
-/** Files that import each other cannot be read one after the other. If they also load each other, the order decides what works. */
+/**
+ * Files that import each other cannot be read one after the other. If they also load each other, the order
+ * decides what works.
+ */
 test('there are no import cycles, even through types and dynamic imports', () => {
   const importedBy = (path: string) =>
     importsOf(read(path))

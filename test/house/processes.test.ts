@@ -77,6 +77,6 @@ test('imports count unless they are erased, and a computed one is refused', () =
 test('lines are never rounded down', () => {
   assert.deepEqual(
     [1, 501, 1000, 1001, 8001, 124_000].map(roundUp),
-    [500, 1000, 1000, 1500, 10_000, 150_000],
+    [500, 1000, 1000, 1200, 10_000, 150_000],
   );
 });

@@ -1,4 +1,6 @@
-/** Every regular expression that the server runs takes linear time, according to the ReDoS checker recheck. */
+/**
+ * Every regular expression that the server runs takes linear time, according to the ReDoS checker recheck.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -34,8 +36,8 @@ for (const path of sourceFiles()) {
 }
 
 /**
- * The checker unrolls counted repetitions, which takes minutes. So a large count is read as unlimited, which is
- * stricter. A character that is repeated a nearly fixed number of times gets a small count instead.
+ * The checker unrolls counted repetitions, which takes minutes. So a large count is read as unlimited, which
+ * is stricter. A character that is repeated a nearly fixed number of times gets a small count instead.
  */
 const withShortCounts = (source: string): string =>
   source.replace(

@@ -1,9 +1,14 @@
-/** The words that docs/reference/glossary.md bans are not in comments, documents, test names or printed text. */
+/**
+ * The words that docs/reference/glossary.md bans are not in comments, documents, test names or printed text.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { projectFiles, read, sourceFiles, stringsOf, withoutComments } from './source.ts';
 
-/** Texts about the custody report may use the words for an unnamed actor. The page of commands repeats its help. */
+/**
+ * Texts about the custody report may use the words for an unnamed actor. The page of commands repeats its
+ * help.
+ */
 const isAboutCustody = (path: string): boolean =>
   /custody|tour|who-can-read-it|reference\/commands/.test(path);
 const unnamedActors = /\b(?:somebody|nobody|whoever)\b/gi;

@@ -159,7 +159,10 @@ test('`never` has no allowed member, `always` has no refused one, and most close
   assert.ok(counts.never >= 0.9 * counts.closed && counts.always > 500, JSON.stringify(counts));
 });
 
-/** Returns the bounds of reading the bucket's objects, under a bucket policy that allows everyone except as changed. */
+/**
+ * Returns the bounds of reading the bucket's objects, under a bucket policy that allows everyone except as
+ * changed.
+ */
 function boundsOf(callers: CallerSet, change: object) {
   const Statement = { Effect: 'Allow', Principal: '*', Action: '*', Resource: '*', ...change };
   const resource = compileStored(JSON.stringify({ Version: '2012-10-17', Statement }), 'resource');

@@ -1,4 +1,7 @@
-/** What statements see of a request: its principal and condition values, also if they are missing or malformed. */
+/**
+ * What statements see of a request: its principal and condition values, also if they are missing or
+ * malformed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call, Caller, Target } from '../../src/base/aws/call.ts';

@@ -1,4 +1,7 @@
-/** Preloaded into the supervisor, it freezes the first front once that has the rotation's lock. FROZEN_MARK is a new file. */
+/**
+ * Preloaded into the supervisor, it freezes the first front once that has the rotation's lock. FROZEN_MARK is
+ * a new file.
+ */
 import { preloadIntoFront } from '../support/preload.ts';
 
 preloadIntoFront(`

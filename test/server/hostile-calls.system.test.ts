@@ -1,4 +1,7 @@
-/** Requests that were made to be expensive are answered or refused. `npm run bench -- --only hostile` times them. */
+/**
+ * Requests that were made to be expensive are answered or refused. `npm run bench -- --only hostile` times
+ * them.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { credentialsIn } from '../../bench/contenders/lockholm.ts';

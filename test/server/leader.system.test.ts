@@ -1,4 +1,7 @@
-/** The leader, and what nodes keep in memory: docs/internals/decisions/several-nodes.md. The tests run in order on one cluster. */
+/**
+ * The leader, and what nodes keep in memory: docs/internals/decisions/several-nodes.md. The tests run in
+ * order on one cluster.
+ */
 
 import assert from 'node:assert/strict';
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** What the operator changes through one node holds on the other. The tests run in order on a restored database. */
+/**
+ * What the operator changes through one node holds on the other. The tests run in order on a restored
+ * database.
+ */
 
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

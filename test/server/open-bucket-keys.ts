@@ -1,4 +1,7 @@
-/** Preloaded into the supervisor, it makes the front answer SIGUSR2 by logging how many bucket keys it can still reach. */
+/**
+ * Preloaded into the supervisor, it makes the front answer SIGUSR2 by logging how many bucket keys it can
+ * still reach.
+ */
 import { preloadIntoFront } from '../support/preload.ts';
 
 preloadIntoFront(`

@@ -1,6 +1,6 @@
 /**
- * Two nodes behind a proxy that sends each request to the other one, with a host for HSMs and one for volumes. To a
- * test, they look like one server.
+ * Two nodes behind a proxy that sends each request to the other one, with a host for HSMs and one for
+ * volumes. To a test, they look like one server.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,8 +31,8 @@ process.once('exit', () => rmSync(root, { recursive: true, force: true }));
 const deployments = new Map<string, Deployment>();
 
 /**
- * Creates a database on the server of `url`, unless `options.data` was used before. The data folder and the process are
- * those of the first node.
+ * Creates a database on the server of `url`, unless `options.data` was used before. The data folder and the
+ * process are those of the first node.
  */
 export async function startAlternatingNodes(url: string, options: ServerOptions): Promise<TestServer> {
   const {

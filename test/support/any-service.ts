@@ -1,4 +1,7 @@
-/** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
+/**
+ * Calls the operations of the JSON and query services by their action names, and returns the undecoded
+ * replies.
+ */
 
 import assert from 'node:assert/strict';
 import type { Shape } from '../../src/base/aws/shape.ts';

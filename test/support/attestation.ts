@@ -87,8 +87,8 @@ export interface TestHypervisor {
 }
 
 /**
- * Its certificates are valid for three hours from `time` on. The certificate `forged` names the right issuer, but
- * another key signs it.
+ * Its certificates are valid for three hours from `time` on. The certificate `forged` names the right issuer,
+ * but another key signs it.
  */
 export function startHypervisor(time: number, forged?: 'zone' | 'module'): TestHypervisor {
   const from = time;

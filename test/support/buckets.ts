@@ -124,7 +124,10 @@ export const bucketFlags = (name: string, { endpoint, region, credentials }: Buc
   ...(credentials === null ? [] : [`--${name}-credentials`, credentials]),
 ];
 
-/** Returns the forms in which a secret would be recognisable: as it is, in hex, and in base64 at each alignment. */
+/**
+ * Returns the forms in which a secret would be recognisable: as it is, in hex, and in base64 at each
+ * alignment.
+ */
 function formsOf(secret: Buffer): Buffer[] {
   const aligned = [0, 1, 2].map((skip) =>
     secret.subarray(skip, secret.length - ((secret.length - skip) % 3)),
@@ -134,8 +137,8 @@ function formsOf(secret: Buffer): Buffer[] {
 }
 
 /**
- * Searches the keys, metadata and content under a prefix for secrets of at least 8 bytes. Returns a line for each find.
- * It fails if the prefix is empty.
+ * Searches the keys, metadata and content under a prefix for secrets of at least 8 bytes. Returns a line for
+ * each find. It fails if the prefix is empty.
  */
 export async function searchBucket(
   { s3 }: TestStore,

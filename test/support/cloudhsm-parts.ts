@@ -1,6 +1,6 @@
 /**
- * CloudHSM with real engines, store, journal, host and HSMs. Everything except engines and HSMs runs in this process.
- * Tests call it through the pipeline, with a clock that they can advance.
+ * CloudHSM with real engines, store, journal, host and HSMs. Everything except engines and HSMs runs in this
+ * process. Tests call it through the pipeline, with a clock that they can advance.
  */
 
 import assert from 'node:assert/strict';

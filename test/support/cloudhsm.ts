@@ -1,4 +1,7 @@
-/** A running server with HSM clusters, used like a tenant does: through the AWS SDK, a CA, and TLS to the HSMs. */
+/**
+ * A running server with HSM clusters, used like a tenant does: through the AWS SDK, a CA, and TLS to the
+ * HSMs.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
@@ -96,7 +99,10 @@ export class HsmUser {
     return (await this.cluster(clusterId))?.Hsms?.find(({ HsmId }) => HsmId === hsmId);
   }
 
-  /** Returns HOST:PORT. DescribeClusters shows no port if it is 2223, and commit 3af76ff0 none for a local HSM. */
+  /**
+   * Returns HOST:PORT. DescribeClusters shows no port if it is 2223, and commit 3af76ff0 none for a local
+   * HSM.
+   */
   async addressOf(clusterId: string, hsmId: string): Promise<string> {
     const shown = (await this.hsm(clusterId, hsmId))?.EniIp ?? '';
     return shown.includes(':') ? shown : `${shown}:${this.port}`;

@@ -1,4 +1,7 @@
-/** Fills in the console's forms, and runs the commands that they show. Needs `requirePrograms('python-clients')`. */
+/**
+ * Fills in the console's forms, and runs the commands that they show. Needs
+ * `requirePrograms('python-clients')`.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

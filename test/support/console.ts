@@ -21,8 +21,9 @@ const TIMEOUT_MS = 60_000;
 const WIDTHS = { phone: 375, tablet: 820, desktop: 1400 };
 
 /**
- * Chromium renders the popups of its address bar as web pages for each new profile, which costs two seconds of CPU per
- * test. Only the last `--disable-features` counts, so the list repeats those that Playwright disables.
+ * Chromium renders the popups of its address bar as web pages for each new profile, which costs two seconds
+ * of CPU per test. Only the last `--disable-features` counts, so the list repeats those that Playwright
+ * disables.
  */
 const DISABLED_FEATURES = [
   'WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup',
@@ -50,7 +51,10 @@ export async function startConsole(options: ServerOptions = {}) {
   const url = await consoleUrlOf(server);
   const root = rootCredentials(server);
 
-  /** Opens an empty tab in a new profile. The test fails if it breaks the policy, throws, or leaves `origins`, unless that is `expected`. */
+  /**
+   * Opens an empty tab in a new profile. The test fails if it breaks the policy, throws, or leaves `origins`,
+   * unless that is `expected`.
+   */
   async function newPage(t: TestContext, origins: readonly string[] = [], expected?: RegExp): Promise<Page> {
     const context = await browser.newContext({
       viewport: { width: WIDTHS.desktop, height: 900 },
@@ -77,7 +81,9 @@ export async function startConsole(options: ServerOptions = {}) {
     return context.newPage();
   }
 
-  /** Opens a page such as `/keys`, and signs in. An access key is kept in memory, so `page.goto` signs out. */
+  /**
+   * Opens a page such as `/keys`, and signs in. An access key is kept in memory, so `page.goto` signs out.
+   */
   async function open(t: TestContext, path: string, credentials = root): Promise<Page> {
     const page = await newPage(t);
     await page.goto(`${url}/${REGION}${path}`);

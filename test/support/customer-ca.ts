@@ -1,6 +1,6 @@
 /**
- * A customer's CA: a self-signed certificate that signs requests. Its key is P-256, which takes no time to generate.
- * The system tests of the documents use an RSA key and openssl, as the CloudHSM user guide does.
+ * A customer's CA: a self-signed certificate that signs requests. Its key is P-256, which takes no time to
+ * generate. The system tests of the documents use an RSA key and openssl, as the CloudHSM user guide does.
  */
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';
@@ -12,7 +12,10 @@ import { newKey, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
 export interface CustomerCa {
   /** PEM. */
   readonly certificate: string;
-  /** Returns the certificate for a signing request, both PEM. `subject` replaces the requested one, and `ms` the lifetime. */
+  /**
+   * Returns the certificate for a signing request, both PEM. `subject` replaces the requested one, and `ms`
+   * the lifetime.
+   */
   sign(csr: string, subject?: Name, ms?: number): string;
 }
 

@@ -13,8 +13,8 @@ const cache = join(import.meta.dirname, '..', '.cache', 'debian');
 const DPKG_OPTIONS = ['force-unsafe-io', 'path-exclude=/usr/share/man/*', 'path-exclude=/usr/share/locale/*'];
 
 /**
- * Returns the path of a minimal Debian with `packages` added. It is made once, and shared by all tests, which must
- * not change it. This needs root and `mmdebstrap`.
+ * Returns the path of a minimal Debian with `packages` added. It is made once, and shared by all tests, which
+ * must not change it. This needs root and `mmdebstrap`.
  */
 export async function debianRoot(packages: readonly string[] = []): Promise<string> {
   const folder = join(cache, `${RELEASE}-${hash('sha256', packages.join()).slice(0, 8)}`);

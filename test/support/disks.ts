@@ -1,4 +1,6 @@
-/** Disks for the machines of machines.ts: an ext4 file system on a loop device, which outlives any machine. */
+/**
+ * Disks for the machines of machines.ts: an ext4 file system on a loop device, which outlives any machine.
+ */
 import { execFileSync } from 'node:child_process';
 import { closeSync, fstatSync, openSync, truncateSync, writeFileSync } from 'node:fs';
 
@@ -15,7 +17,10 @@ export class Disk implements Disposable {
     execFileSync('mkfs.ext4', ['-q', '-E', 'lazy_itable_init=1,lazy_journal_init=1', image]);
   }
 
-  /** Returns the number of a new block device for this disk, as a disk gets one each time that it is plugged in. */
+  /**
+   * Returns the number of a new block device for this disk, as a disk gets one each time that it is plugged
+   * in.
+   */
   plugIn(): { readonly major: number; readonly minor: number } {
     const device = execFileSync('losetup', ['--find', '--show', this.#image], { encoding: 'utf8' }).trim();
     const descriptor = openSync(device, 'r');

@@ -1,4 +1,6 @@
-/** Real engines in their sandbox, under the supervisor's own code, with a temporary seal and a loaded domain. */
+/**
+ * Real engines in their sandbox, under the supervisor's own code, with a temporary seal and a loaded domain.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';

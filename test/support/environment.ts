@@ -12,7 +12,8 @@ export const programEnvironment: Readonly<Record<string, string>> = {
 };
 
 /**
- * The program `lockholm`: from source, or bundled with check-bounds.ts where `npm test` has built it. That starts faster.
+ * The program `lockholm`: from source, or bundled with check-bounds.ts where `npm test` has built it. That
+ * starts faster.
  */
 export const lockholmMain =
   process.env.TESTED_PROGRAM ?? join(import.meta.dirname, '..', '..', 'src', 'main.ts');

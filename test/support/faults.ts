@@ -1,8 +1,13 @@
-/** Faulty peers and races in the test's own process. The code under test gets a stand-in for a real object. */
+/**
+ * Faulty peers and races in the test's own process. The code under test gets a stand-in for a real object.
+ */
 
 type Method = (...args: never[]) => unknown;
 
-/** Returns a stand-in that uses the given methods in place of the peer's. They can call the peer, which is unchanged. */
+/**
+ * Returns a stand-in that uses the given methods in place of the peer's. They can call the peer, which is
+ * unchanged.
+ */
 export const withFaults = <Peer extends object>(peer: Peer, faults: NoInfer<Partial<Peer>>): Peer =>
   new Proxy(peer, {
     get(_, name) {
@@ -11,7 +16,10 @@ export const withFaults = <Peer extends object>(peer: Peer, faults: NoInfer<Part
     },
   });
 
-/** Returns a stand-in on which calls of an asynchronous method wait for `resume`. `reached` resolves at the first. */
+/**
+ * Returns a stand-in on which calls of an asynchronous method wait for `resume`. `reached` resolves at the
+ * first.
+ */
 export function pauseAt<Name extends string, Peer extends Record<Name, Method>>(peer: Peer, name: Name) {
   const reached = Promise.withResolvers<void>();
   const resumed = Promise.withResolvers<void>();

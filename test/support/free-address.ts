@@ -1,6 +1,6 @@
 /**
- * Ports for programs that cannot choose their own. They are below the range that the system assigns, because any server
- * of another test could get such a port before the program listens, or while it restarts.
+ * Ports for programs that cannot choose their own. They are below the range that the system assigns, because
+ * any server of another test could get such a port before the program listens, or while it restarts.
  */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,5 +1,6 @@
 /**
- * Runs `lockholm hsm` with HSMs of a test: their address, and the trust anchor and passwords in files, like a tenant.
+ * Runs `lockholm hsm` with HSMs of a test: their address, and the trust anchor and passwords in files, like a
+ * tenant.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** A minimal host of real HSM processes in their sandbox: opens their files, passes sockets, stores their marks. */
+/**
+ * A minimal host of real HSM processes in their sandbox: opens their files, passes sockets, stores their
+ * marks.
+ */
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * An HSM in this process with real files, and a copy of its files after each write: the states that a power failure
- * may leave. Tests start another HSM from each of them.
+ * An HSM in this process with real files, and a copy of its files after each write: the states that a power
+ * failure may leave. Tests start another HSM from each of them.
  */
 import { createSecretKey, randomBytes } from 'node:crypto';
 import fs, { closeSync, constants, cpSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** Short forms of the messages for PKCS #11 objects. Objects belong to the session unless a test sets TOKEN. */
+/**
+ * Short forms of the messages for PKCS #11 objects. Objects belong to the session unless a test sets TOKEN.
+ */
 import type { KeyObject } from 'node:crypto';
 import type { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import {

@@ -1,4 +1,6 @@
-/** An attacker at the address of an HSM, with a certificate of the customer's CA that is not the cluster's. */
+/**
+ * An attacker at the address of an HSM, with a certificate of the customer's CA that is not the cluster's.
+ */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';

@@ -1,6 +1,7 @@
 /**
- * KMS on real engines, store and journal, called through the pipeline, with a clock that tests can move. Under
- * `npm run test:nodes`, calls alternate between two of it on one PostgreSQL, which share only engines and journal.
+ * KMS on real engines, store and journal, called through the pipeline, with a clock that tests can move.
+ * Under `npm run test:nodes`, calls alternate between two of it on one PostgreSQL, which share only engines
+ * and journal.
  */
 
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,4 +1,7 @@
-/** Workloads for linearizability.ts. Each function prepares its resource through one node, and specifies its calls. */
+/**
+ * Workloads for linearizability.ts. Each function prepares its resource through one node, and specifies its
+ * calls.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import type { S3Call, S3Options, S3Reply } from '../server/services/s3/s3-raw.ts';

@@ -1,6 +1,7 @@
 /**
- * Checks that concurrent calls behave as if they ran one at a time, each at some moment between its request and its
- * reply (Herlihy and Wing, "Linearizability", 1990). It uses only a client, so it serves for one node or several.
+ * Checks that concurrent calls behave as if they ran one at a time, each at some moment between its request
+ * and its reply (Herlihy and Wing, "Linearizability", 1990). It uses only a client, so it serves for one node
+ * or several.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
@@ -17,7 +18,9 @@ export interface Step<State, Client> {
 /** One resource, and the calls that compete for it. */
 export interface Workload<State, Client> {
   readonly initial: State;
-  /** Returns calls to choose from. `unique` is new each time; `recent` is a possible state before the round. */
+  /**
+   * Returns calls to choose from. `unique` is new each time; `recent` is a possible state before the round.
+   */
   steps(unique: string, recent: State): readonly Step<State, Client>[];
   /** Reads the state. It runs alone, after each round. */
   readonly inspect: Step<State, Client>;
@@ -33,7 +36,9 @@ export interface Completed<State> extends Pick<Step<State, never>, 'name' | 'mod
 /** Replies that ask for a retry. They are valid in any state, and the call must have had no effect. */
 const RETRYABLE = new Set(['SlowDown', 'Throttling', 'ThrottlingException', 'ConditionalRequestConflict']);
 
-/** Returns the final states of all serial orders that explain the history. Empty if it is not linearizable. */
+/**
+ * Returns the final states of all serial orders that explain the history. Empty if it is not linearizable.
+ */
 export function finalStates<State>(initial: readonly State[], history: readonly Completed<State>[]): State[] {
   const visited = new Set<string>();
   const found: State[] = [];
@@ -62,7 +67,9 @@ export const pick = <T>(choices: readonly T[]): T => choices[randomInt(choices.l
 const CALLERS = 5;
 const CALLS_PER_ROUND = 2;
 
-/** Runs rounds of random concurrent calls, each on a random node. A failure prints the history of its round. */
+/**
+ * Runs rounds of random concurrent calls, each on a random node. A failure prints the history of its round.
+ */
 export async function assertLinearizable<State, Client>(
   workload: Workload<State, Client>,
   nodes: readonly Client[],

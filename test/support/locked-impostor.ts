@@ -1,6 +1,6 @@
 /**
- * An operator who poses as a locked HSM, with everything an operator has: the HSM's files and the host secret, and so
- * the key that authenticates a locked HSM.
+ * An operator who poses as a locked HSM, with everything an operator has: the HSM's files and the host
+ * secret, and so the key that authenticates a locked HSM.
  */
 import { createSecretKey } from 'node:crypto';
 import { once } from 'node:events';

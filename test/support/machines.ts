@@ -1,11 +1,11 @@
 /**
- * Machines for tests. Each has a Debian root folder, an address and a running systemd of its own, and can be cut off,
- * rebooted or destroyed.
+ * Machines for tests. Each has a Debian root folder, an address and a running systemd of its own, and can be
+ * cut off, rebooted or destroyed.
  *
- * A network is one process with its own namespaces for mounts, addresses and processes. Its machines are containers of
- * `systemd-nspawn` in there, joined by a bridge, each on an overlay of one shared root folder. The process ends when
- * the test does, and the kernel then removes all of it. So the host's network and mounts never change, and a test can
- * reach a machine only through `run`.
+ * A network is one process with its own namespaces for mounts, addresses and processes. Its machines are
+ * containers of `systemd-nspawn` in there, joined by a bridge, each on an overlay of one shared root folder.
+ * The process ends when the test does, and the kernel then removes all of it. So the host's network and
+ * mounts never change, and a test can reach a machine only through `run`.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -39,7 +39,9 @@ const PACKAGES = [
 ];
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** Await this after a file's imports. Without root or a program, it skips the file and says what is missing. */
+/**
+ * Await this after a file's imports. Without root or a program, it skips the file and says what is missing.
+ */
 export async function requireMachines(): Promise<void> {
   await requireNamespaces('git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
 }
@@ -99,8 +101,8 @@ export class Network implements AsyncDisposable {
   }
 
   /**
-   * Boots a new machine, which all machines know as `NAME` and `NAME.example.com`. If an earlier machine with this name
-   * was destroyed, the new one replaces it, and has its address.
+   * Boots a new machine, which all machines know as `NAME` and `NAME.example.com`. If an earlier machine with
+   * this name was destroyed, the new one replaces it, and has its address.
    */
   async startMachine(name: string): Promise<Machine> {
     if (!this.#names.includes(name)) this.#names.push(name);
@@ -163,11 +165,15 @@ export class Machine {
   readonly address: string;
   readonly #network: Network;
   readonly #sources: Sources;
-  /** Names this machine's interface and network namespace. Unlike its name, a replacement does not inherit it. */
+  /**
+   * Names this machine's interface and network namespace. Unlike its name, a replacement does not inherit it.
+   */
   readonly #id: string;
   readonly #folder: string;
   readonly #cgroup: string;
-  /** While the machine runs: the process id of its systemd in the network, and the end of `systemd-nspawn`. */
+  /**
+   * While the machine runs: the process id of its systemd in the network, and the end of `systemd-nspawn`.
+   */
   #running: { readonly pid: string; readonly ended: Promise<Run> } | undefined;
   #isDestroyed = false;
 
@@ -234,7 +240,9 @@ export class Machine {
     await this.attempt('systemctl is-system-running --wait');
   }
 
-  /** Runs a script in bash, which stops at the first command that fails. Returns the exit code and the output. */
+  /**
+   * Runs a script in bash, which stops at the first command that fails. Returns the exit code and the output.
+   */
   attempt(script: string, { user = 'root', env = {}, input }: RunOptions = {}): Promise<Run> {
     const { pid } = this.#running ?? assert.fail(`${this.name} is not running.`);
     const variables = Object.entries({ PATH, LANG: 'C.UTF-8', ...env }).map(
@@ -278,7 +286,10 @@ export class Machine {
     await this.run(['cd /srv', ...commands].join('\n'));
   }
 
-  /** Copies files or folders to the same paths on another machine, with their modes. Paths may be relative to `~`. */
+  /**
+   * Copies files or folders to the same paths on another machine, with their modes. Paths may be relative to
+   * `~`.
+   */
   async copyTo(other: Machine, ...paths: readonly string[]): Promise<void> {
     const archive = await this.run(`tar -cP ${paths.join(' ')} | base64`);
     await other.run('base64 --decode | tar -xP', { input: archive });
@@ -297,7 +308,10 @@ export class Machine {
       mount ${path}`);
   }
 
-  /** Makes the disk at `path` fail, as if its cable were pulled. It stays mounted, and loses what was not synced. */
+  /**
+   * Makes the disk at `path` fail, as if its cable were pulled. It stays mounted, and loses what was not
+   * synced.
+   */
   async failDisk(path: string): Promise<void> {
     await this.run(`${SHUT_DOWN} ${path}`);
   }
@@ -324,7 +338,9 @@ export class Machine {
     await this.boot();
   }
 
-  /** Kills every process at once. The files stay, even those that were not synced, and `boot` starts it again. */
+  /**
+   * Kills every process at once. The files stay, even those that were not synced, and `boot` starts it again.
+   */
   async kill(): Promise<void> {
     this.#running = undefined;
     await this.#network.run(`
@@ -334,7 +350,10 @@ export class Machine {
       find '${this.#cgroup}' -depth -type d -delete`);
   }
 
-  /** Ends the machine without a word to its peers, and deletes its files. Only the disks that it had mounted remain. */
+  /**
+   * Ends the machine without a word to its peers, and deletes its files. Only the disks that it had mounted
+   * remain.
+   */
   async destroy(): Promise<void> {
     if (this.#isDestroyed) return;
     this.#isDestroyed = true;

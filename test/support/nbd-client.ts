@@ -43,7 +43,10 @@ export const requestBytes = (
     be(4, length),
   ]);
 
-/** Whether the server refused a connection. Its TLS alert can be lost if it closes the socket at the same time. */
+/**
+ * Whether the server refused a connection. Its TLS alert can be lost if it closes the socket at the same
+ * time.
+ */
 export const isTlsRefusal = ({ code = '', message }: NodeJS.ErrnoException): boolean =>
   /^ERR_SSL_.*ALERT|^ECONNRESET$|^EPIPE$/.test(code) || message === 'the connection is closed';
 

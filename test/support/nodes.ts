@@ -1,4 +1,7 @@
-/** Several nodes on one PostgreSQL database. The test file must first call `await requirePrograms('postgres')`. */
+/**
+ * Several nodes on one PostgreSQL database. The test file must first call
+ * `await requirePrograms('postgres')`.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -79,7 +79,10 @@ function authorize(url: string): string {
   return `${request.get('redirect_uri')}?${new URLSearchParams({ code: `${request}`, state: request.get('state') ?? '' })}`;
 }
 
-/** Returns the claims for a code, or undefined unless the verifier matches its challenge (RFC 7636, section 4.6). */
+/**
+ * Returns the claims for a code, or undefined unless the verifier matches its challenge (RFC 7636, section
+ * 4.6).
+ */
 function redeemCode(form: URLSearchParams): JWTPayload | undefined {
   const request = new URLSearchParams(form.get('code') ?? '');
   const isSame = ['client_id', 'redirect_uri'].every((name) => form.get(name) === request.get(name));

@@ -1,6 +1,6 @@
 /**
- * The operator's service on real engines, store and journal, behind its socket in a data folder, with a clock that
- * tests can move. `call` is what the commands of the command line do.
+ * The operator's service on real engines, store and journal, behind its socket in a data folder, with a clock
+ * that tests can move. `call` is what the commands of the command line do.
  */
 
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -21,8 +21,9 @@ async function hashSources(): Promise<string> {
 }
 
 /**
- * Returns the path of the package with Node that `npm run package` writes, such as `lockholm-1.2.3-linux-x64.tgz`.
- * The other files of the release are beside it. They are built again only if the clone's files have changed.
+ * Returns the path of the package with Node that `npm run package` writes, such as
+ * `lockholm-1.2.3-linux-x64.tgz`. The other files of the release are beside it. They are built again only if
+ * the clone's files have changed.
  */
 export async function builtPackage(): Promise<string> {
   const sources = await hashSources();

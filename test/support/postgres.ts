@@ -75,7 +75,9 @@ export async function waitForDatabase(url: string, child: ChildProcess): Promise
   }
 }
 
-/** Starts a server that does not sync to disk. Share it among the tests of a file, with a database for each. */
+/**
+ * Starts a server that does not sync to disk. Share it among the tests of a file, with a database for each.
+ */
 export async function startPostgres(
   settings: Readonly<Record<string, string>> = {},
   place: PostgresPlace = {},

@@ -1,7 +1,7 @@
 /**
- * A power cut for real files, without root. It leaves the least that POSIX promises: a file has the content of its last
- * sync, and a folder has the names of its last sync. Only syncs of a FileHandle, `fsyncSync` and `fdatasyncSync` on
- * this thread count, so data that was made durable in another way is lost too.
+ * A power cut for real files, without root. It leaves the least that POSIX promises: a file has the content
+ * of its last sync, and a folder has the names of its last sync. Only syncs of a FileHandle, `fsyncSync` and
+ * `fdatasyncSync` on this thread count, so data that was made durable in another way is lost too.
  */
 import fs from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -15,7 +15,9 @@ interface Inode {
   content: Buffer | ReadonlyMap<string, Inode>;
 }
 
-/** Creates an empty folder. `cutPower` returns a new folder with all that would be left of it at that moment. */
+/**
+ * Creates an empty folder. `cutPower` returns a new folder with all that would be left of it at that moment.
+ */
 export async function createVolatileFolder(t: TestContext): Promise<{ folder: string; cutPower(): string }> {
   const parent = fs.mkdtempSync(join(tmpdir(), 'lockholm-power-'));
   t.after(() => fs.rmSync(parent, { recursive: true }));

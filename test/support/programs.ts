@@ -26,7 +26,10 @@ interface Source {
   readonly debian?: string;
   /** Its Go package and version, which `go install` builds. */
   readonly go?: string;
-  /** Its Python requirements. They are installed in a virtual environment of their own, named after the program. */
+  /**
+   * Its Python requirements. They are installed in a virtual environment of their own, named after the
+   * program.
+   */
   readonly requirements?: string;
   /** The file that shows that it is installed, if the PATH does not. */
   readonly file?: string;
@@ -95,7 +98,10 @@ const sources = {
   nsenter: { command: 'apt-get install util-linux' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
   pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
-  /** Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them apart. */
+  /**
+   * Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them
+   * apart.
+   */
   'p11-kit': {
     command: 'install micromamba, then npm run test:system',
     conda: 'p11-kit=0.26.5',
@@ -112,7 +118,9 @@ const sources = {
   prlimit: { command: 'apt-get install util-linux' },
   prometheus: { command: 'apt-get install prometheus' },
   promtool: { command: 'apt-get install prometheus' },
-  /** Python with test/requirements.txt, which includes the `aws` command. tools/test/clients.ts installs them. */
+  /**
+   * Python with test/requirements.txt, which includes the `aws` command. tools/test/clients.ts installs them.
+   */
   'python-clients': {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     file: join(cache, 'venv', '.installed-requirements'),
@@ -152,8 +160,9 @@ const sources = {
 type Program = keyof typeof sources;
 
 /**
- * Looks for the programs on the PATH, and installs the others with `micromamba` if it can. Returns a test's `skip`
- * option: false, or how to install what is still missing. If TEST_REQUIRE_PROGRAMS is set, it throws that instead.
+ * Looks for the programs on the PATH, and installs the others with `micromamba` if it can. Returns a test's
+ * `skip` option: false, or how to install what is still missing. If TEST_REQUIRE_PROGRAMS is set, it throws
+ * that instead.
  */
 export function skipWithout(...programs: readonly Program[]): string | false {
   if (!searchPath().includes(installed)) process.env.PATH = [...searchPath(), installed].join(delimiter);
@@ -166,8 +175,8 @@ export function skipWithout(...programs: readonly Program[]): string | false {
 }
 
 /**
- * Like `skipWithout`, for a test that creates machines or containers. Root in a container often cannot, and installing
- * a program would not help, so TEST_REQUIRE_PROGRAMS does not make this a failure.
+ * Like `skipWithout`, for a test that creates machines or containers. Root in a container often cannot, and
+ * installing a program would not help, so TEST_REQUIRE_PROGRAMS does not make this a failure.
  */
 function skipWithoutNamespaces(): string | false {
   if (process.getuid?.() !== 0) return 'needs root: sudo --preserve-env=PATH npm run test:platforms';
@@ -197,7 +206,10 @@ export async function requireNamespaces(...programs: readonly Program[]): Promis
   await requirePrograms(...programs);
 }
 
-/** Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends there. */
+/**
+ * Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends
+ * there.
+ */
 export async function requirePrograms(...programs: readonly Program[]): Promise<void> {
   await skipFile(skipWithout(...programs));
 }
@@ -232,7 +244,9 @@ function provide(name: string, { conda, debian, go, file, requirements, accepts 
   return isOnPath(name, accepts);
 }
 
-/** Test files run concurrently, so each installs into its own folder and publishes the program by a rename. */
+/**
+ * Test files run concurrently, so each installs into its own folder and publishes the program by a rename.
+ */
 function installFromConda(name: string, conda: string): void {
   mkdirSync(installed, { recursive: true });
   const folder = mkdtempSync(join(cache, `${name}-`));
@@ -270,7 +284,10 @@ function unpackFromDebian(name: string, debian: string): void {
   else rmSync(folder, { recursive: true });
 }
 
-/** Puts a program's folder first on the PATH, for the programs that come with it and must have the same version. */
+/**
+ * Puts a program's folder first on the PATH, for the programs that come with it and must have the same
+ * version.
+ */
 export function putFirstOnPath(name: Program): void {
   process.env.PATH = [dirname(realpathSync(findProgram(name) ?? name)), ...searchPath()].join(delimiter);
 }

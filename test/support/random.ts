@@ -1,4 +1,6 @@
-/** Reproducible randomness for fuzzing: the same seed, the same cases. LOCKHOLM_FUZZ multiplies the rounds. */
+/**
+ * Reproducible randomness for fuzzing: the same seed, the same cases. LOCKHOLM_FUZZ multiplies the rounds.
+ */
 export interface Random {
   /** 0 to bound - 1. */
   below(bound: number): number;

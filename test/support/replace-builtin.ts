@@ -1,6 +1,8 @@
 import { syncBuiltinESMExports } from 'node:module';
 
-/** Replaces an export of one of Node's modules, including its named imports, until the result is disposed of. */
+/**
+ * Replaces an export of one of Node's modules, including its named imports, until the result is disposed of.
+ */
 export function replaceBuiltin<Module extends object>(
   module: Module,
   name: keyof Module,

@@ -1,4 +1,7 @@
-/** Writes rows behind the services' backs. The values are unchecked, so that a test can store partial or old ones. */
+/**
+ * Writes rows behind the services' backs. The values are unchecked, so that a test can store partial or old
+ * ones.
+ */
 import assert from 'node:assert/strict';
 import type { TableName } from '../../src/server/platform/database/contract.ts';
 import type { Rows } from '../../src/server/platform/database/rows-contract.ts';

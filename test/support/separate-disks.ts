@@ -1,4 +1,7 @@
-/** Preloaded with `--import`, this makes each folder in TEST_DISKS look like a disk of its own. Mounting needs root. */
+/**
+ * Preloaded with `--import`, this makes each folder in TEST_DISKS look like a disk of its own. Mounting needs
+ * root.
+ */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 

@@ -26,7 +26,9 @@ export interface TestServer {
   logged(): string;
   /** SIGTERM; resolves with the exit code. Removes the data folder unless it was given. */
   stop(): Promise<number | null>;
-  /** SIGKILL to the supervisor; resolves when it and its front are gone. The data folder stays until `stop`. */
+  /**
+   * SIGKILL to the supervisor; resolves when it and its front are gone. The data folder stays until `stop`.
+   */
   kill(options?: { readonly waitsForFront: false }): Promise<void>;
 }
 
@@ -38,7 +40,10 @@ export interface ServerOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** The main file of another release. */
   readonly program?: string;
-  /** The test tampers with rows. Otherwise, stopping or killing a server that has refused a row fails the test. */
+  /**
+   * The test tampers with rows. Otherwise, stopping or killing a server that has refused a row fails the
+   * test.
+   */
   readonly refusesRows?: boolean;
   /** The start does not wait for the server to be healthy. */
   readonly isUnready?: boolean;
@@ -64,7 +69,9 @@ export function objectFlags(data: string, args: readonly string[] = []): readonl
   return ['--objects', url, '--objects-endpoint', STORE, '--objects-credentials', STORE_CREDENTIALS];
 }
 
-/** Under `npm run test:nodes`, starts two nodes instead. A test that cannot have that says so: one-server.ts. */
+/**
+ * Under `npm run test:nodes`, starts two nodes instead. A test that cannot have that says so: one-server.ts.
+ */
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   if (NODES_DATABASE === undefined) return startProcess(options);
   const { startAlternatingNodes } = await import('./alternating-nodes.ts');

@@ -53,8 +53,8 @@ const initializers = {
 };
 
 /**
- * `pkcs11-tool` cannot pass parameters to NSS, so it reaches NSS through the proxy of p11-kit. That ignores the
- * configuration of root, so root runs it under another user id.
+ * `pkcs11-tool` cannot pass parameters to NSS, so it reaches NSS through the proxy of p11-kit. That ignores
+ * the configuration of root, so root runs it under another user id.
  */
 function runTool({ module, environment, parameters }: TokenSettings, folder: string, args: string[]): string {
   if (parameters === undefined) return run('pkcs11-tool', ['--module', module, ...args], environment);

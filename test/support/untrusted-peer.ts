@@ -1,6 +1,6 @@
 /**
- * A simulated member at the other end of a peer link: authenticates with its own key, sends what a test tells it, and
- * records what it receives.
+ * A simulated member at the other end of a peer link: authenticates with its own key, sends what a test tells
+ * it, and records what it receives.
  */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';

@@ -1,4 +1,7 @@
-/** litewitness, and a verifier made of Go's sumdb packages. The test file must first require `witnessPrograms`. */
+/**
+ * litewitness, and a verifier made of Go's sumdb packages. The test file must first require
+ * `witnessPrograms`.
+ */
 
 import { execFile, spawn } from 'node:child_process';
 import { generateKeyPairSync, sign } from 'node:crypto';
@@ -77,7 +80,10 @@ export async function startWitness(name = 'witness.example'): Promise<TestWitnes
   };
 }
 
-/** A witness that cosigns anything, like one that the operator runs, until its `status` is changed. It needs no program. */
+/**
+ * A witness that cosigns anything, like one that the operator runs, until its `status` is changed. It needs
+ * no program.
+ */
 export async function startCarelessWitness() {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const key = verifierKey(
@@ -100,7 +106,10 @@ export async function startCarelessWitness() {
   return witness;
 }
 
-/** Checks the log of a data folder, and that it extends the signed note `old`. Resolves with its size. Go caches the build. */
+/**
+ * Checks the log of a data folder, and that it extends the signed note `old`. Resolves with its size. Go
+ * caches the build.
+ */
 export async function verifyWithGo(data: string, key: string, old?: string): Promise<number> {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-tlog-'));
   try {

@@ -1,4 +1,7 @@
-/** An XKS proxy written from the specification, which tests can make misbehave. It shares no code with the server's. */
+/**
+ * An XKS proxy written from the specification, which tests can make misbehave. It shares no code with the
+ * server's.
+ */
 import {
   createCipheriv,
   createDecipheriv,

@@ -60,7 +60,10 @@ export const xksCaller =
     });
   };
 
-/** Returns the status of each member of the fleet, once none is DEGRADED, which means only that a probe was slow. */
+/**
+ * Returns the status of each member of the fleet, once none is DEGRADED, which means only that a probe was
+ * slow.
+ */
 export const fleetHealth = (call: ReturnType<typeof xksCaller>): Promise<readonly string[]> =>
   waitFor('a timely probe', async () => {
     const statuses = JSON.stringify(await call('/health')).match(/(?<="healthStatus":")\w+/g) ?? [];

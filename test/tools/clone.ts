@@ -1,4 +1,7 @@
-/** A small clone to try the tools in: its package-lock.json, its `npm`, its Node and its server are of the test's making. */
+/**
+ * A small clone to try the tools in: its package-lock.json, its `npm`, its Node and its server are of the
+ * test's making.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,8 +18,8 @@ if (!existsSync('node_modules/.bin/node')) symlinkSync(${JSON.stringify(process.
 `;
 
 /**
- * Stands in for the server: says its arguments, signals and that its starter is gone, and ends 300 ms after the first
- * of these with exit code 7.
+ * Stands in for the server: says its arguments, signals and that its starter is gone, and ends 300 ms after
+ * the first of these with exit code 7.
  */
 const serverScript = `
 const alive = setInterval(() => undefined, 1000);

@@ -7,7 +7,10 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { Clone } from './clone.ts';
 
-/** Writes a page that says nothing of its generator, as docs/reference/compatibility.md, and a file in a folder of its own. */
+/**
+ * Writes a page that says nothing of its generator, as docs/reference/compatibility.md, and a file in a
+ * folder of its own.
+ */
 const generator = `
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

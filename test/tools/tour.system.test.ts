@@ -70,7 +70,10 @@ describe('npm run tour', () => {
 describe('comparing the result of the legal order with the report', () => {
   const arrangement = { way: 'customer-key', object: 'o', subject: 'k' } as const;
   const basis = { basis: 'assumed', because: 'a test' } as const;
-  /** Material in clear on the disk, where the tour reads it; without `readable`, under a secret that is elsewhere. */
+  /**
+   * Material in clear on the disk, where the tour reads it; without `readable`, under a secret that is
+   * elsewhere.
+   */
   const facts = (readable: boolean): readonly Fact[] => [
     { fact: 'party', party: 'thief-of-disk', kind: 'thief-of-disk', owner: 'nobody', basis },
     { fact: 'place', place: 'data-folder', kind: 'data', host: 'h', basis },

@@ -1,4 +1,7 @@
-/** A server that has the log's key and signs whatever a test makes it write. It keeps one account's log in memory. */
+/**
+ * A server that has the log's key and signs whatever a test makes it write. It keeps one account's log in
+ * memory.
+ */
 import { generateKeyPairSync, hash, randomUUID, sign } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { canonicalJson } from '../../src/base/text/canonical-json.ts';

@@ -1,6 +1,6 @@
 /**
- * A prover without the log's key removes, reorders or changes every member and every stretch of valid evidence. The
- * check must fail, be incomplete, or report exactly what it reports for the true evidence.
+ * A prover without the log's key removes, reorders or changes every member and every stretch of valid
+ * evidence. The check must fail, be incomplete, or report exactly what it reports for the true evidence.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -48,7 +48,10 @@ function* changesOf(value: unknown): Generator<Change> {
     }
 }
 
-/** Yields the evidence without each stretch of its entries, and with each excuse that a head can give for that. */
+/**
+ * Yields the evidence without each stretch of its entries, and with each excuse that a head can give for
+ * that.
+ */
 function* excusesFor(records: readonly unknown[]): Generator<Change> {
   const { From: _, ...head } = records[0] as Head;
   for (let from = 1; from < records.length - 1; from++)

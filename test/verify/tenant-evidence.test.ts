@@ -1,4 +1,7 @@
-/** Verifies a recorded export and a recorded report, and each way in which a server or a thief could change them. */
+/**
+ * Verifies a recorded export and a recorded report, and each way in which a server or a thief could change
+ * them.
+ */
 import assert from 'node:assert/strict';
 import { hash, sign } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';

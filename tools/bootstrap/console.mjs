@@ -1,4 +1,7 @@
-/** npm run console: installs the console's dependencies and builds it into console/dist/, unless that is up to date. */
+/**
+ * npm run console: installs the console's dependencies and builds it into console/dist/, unless that is up to
+ * date.
+ */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

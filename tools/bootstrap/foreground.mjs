@@ -1,4 +1,6 @@
-/** Runs a program in the foreground. It receives each signal once, and stops when this process or npm exits. */
+/**
+ * Runs a program in the foreground. It receives each signal once, and stops when this process or npm exits.
+ */
 import { spawn } from 'node:child_process';
 import { exitCode, pinnedNode, root } from './project.mjs';
 

@@ -1,6 +1,6 @@
 /**
- * Installs the dependencies in package-lock.json, including the pinned Node. It does nothing if the lock file is
- * unchanged, and fails if running programs are using this clone's node_modules.
+ * Installs the dependencies in package-lock.json, including the pinned Node. It does nothing if the lock file
+ * is unchanged, and fails if running programs are using this clone's node_modules.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
@@ -53,8 +53,8 @@ export const ensurePackageInstalled = async (folder) => {
 };
 
 /**
- * Runs the npm that started this script, on npm's own Node. process.execPath would not work: under `npm run` it is the
- * pinned Node in node_modules, which `npm ci` removes.
+ * Runs the npm that started this script, on npm's own Node. process.execPath would not work: under `npm run`
+ * it is the pinned Node in node_modules, which `npm ci` removes.
  * @param {readonly string[]} args
  * @param {import('./project.mjs').RunOptions} [options]
  */

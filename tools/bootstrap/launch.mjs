@@ -1,7 +1,7 @@
 /**
- * node tools/bootstrap/launch.mjs [--foreground] TOOL [ARGUMENT...]: installs if needed, then runs a tool that
- * is written in TypeScript on the pinned Node. TOOL is a path from the clone's root. `--foreground` is for a
- * tool that runs until it is stopped, and then cleans up (foreground.mjs).
+ * node tools/bootstrap/launch.mjs [--foreground] TOOL [ARGUMENT...]: installs if needed, then runs a tool
+ * that is written in TypeScript on the pinned Node. TOOL is a path from the clone's root. `--foreground` is
+ * for a tool that runs until it is stopped, and then cleans up (foreground.mjs).
  */
 import { runInForeground } from './foreground.mjs';
 import { ensureInstalled } from './install.mjs';

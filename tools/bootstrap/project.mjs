@@ -23,8 +23,8 @@ export class Failure extends Error {}
 /** @typedef {{ capture?: boolean, env?: NodeJS.ProcessEnv }} RunOptions */
 
 /**
- * Runs a program in the clone's root and returns its exit code (128 + n for signal n). With `capture`, its output is
- * returned instead of shown. Programs that it starts find the pinned Node as `node`.
+ * Runs a program in the clone's root and returns its exit code (128 + n for signal n). With `capture`, its
+ * output is returned instead of shown. Programs that it starts find the pinned Node as `node`.
  * @param {string} program
  * @param {readonly string[]} args
  * @param {RunOptions} [options]

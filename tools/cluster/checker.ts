@@ -1,6 +1,6 @@
 /**
- * Puts nodes under load, remembers every call that they acknowledge, and checks their answers and their log against that.
- * The drill and the tests of faults share it.
+ * Puts nodes under load, remembers every call that they acknowledge, and checks their answers and their log
+ * against that. The drill and the tests of faults share it.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { readJournal } from '../../src/cli/audit/journal.ts';
@@ -37,7 +37,10 @@ const CALLS_AROUND_FAULT = 8;
 const WAIT_MS = 120_000;
 /** A retry gets these if its first attempt took effect. */
 const REPEATED = /^(?:NotFoundException|InvalidGrantIdException|NoSuchEntity|EntityAlreadyExists)$/;
-/** A wrong clock, contention or a full disk causes these, in any state. An SDK adopts a node's wrong clock until its next refusal. */
+/**
+ * A wrong clock, contention or a full disk causes these, in any state. An SDK adopts a node's wrong clock
+ * until its next refusal.
+ */
 const TRANSIENT = /expired|not yet current|RequestTimeTooSkewed|Throttling|storage of the server is full/;
 
 /** Resolves with the first result of `find` that is truthy. */
@@ -79,7 +82,10 @@ export class Checker {
     return new Checker(client, data, await prepareWorkloads(client));
   }
 
-  /** Runs `fault` under load, until every client is served again. Then it checks what was acknowledged meanwhile. */
+  /**
+   * Runs `fault` under load, until every client is served again. Then it checks what was acknowledged
+   * meanwhile.
+   */
   async run(clients: readonly Client[], fault: (load: Load) => Promise<void>): Promise<Result> {
     const load = await this.load(clients, async (running) => {
       await fault(running);
@@ -147,7 +153,9 @@ async function findContradiction(register: Register, client: Client): Promise<st
   return [];
 }
 
-/** One writer for each workload, and one reader for each client, which keeps asking its node during a fault. */
+/**
+ * One writer for each workload, and one reader for each client, which keeps asking its node during a fault.
+ */
 export class Load implements Round {
   /** The operation and request id of each acknowledged call. */
   readonly calls = new Set<string>();

@@ -34,7 +34,10 @@ export class Client {
     return this.#others.getOrInsertComputed(credentials, () => new KMS(this.#options(credentials)));
   }
 
-  /** Calls IAM, whose SDK the project does not depend on. It retries like the SDKs, and rejects with the error's code as name. */
+  /**
+   * Calls IAM, whose SDK the project does not depend on. It retries like the SDKs, and rejects with the
+   * error's code as name.
+   */
   async iam(Action: string, input: Record<string, string>) {
     const body = String(new URLSearchParams({ Action, Version: '2010-05-08', ...input }));
     const headers = { 'Content-Type': 'application/x-www-form-urlencoded' };

@@ -105,7 +105,10 @@ async function openFolder(folder: string): Promise<Choices> {
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-/** Returns the folder of PostgreSQL's programs. A download stays in use, because the data needs its major version. */
+/**
+ * Returns the folder of PostgreSQL's programs. A download stays in use, because the data needs its major
+ * version.
+ */
 function findPostgres(folder: string): string {
   const prefix = join(folder, 'postgres-programs');
   const { name, version } = NPM_POSTGRES;

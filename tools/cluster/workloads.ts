@@ -1,6 +1,6 @@
 /**
- * The load of the checker. Each round makes a new register, and only moves it forward. It ends at its first failure, so
- * a call that takes effect late cannot undo an acknowledged one.
+ * The load of the checker. Each round makes a new register, and only moves it forward. It ends at its first
+ * failure, so a call that takes effect late cannot undo an acknowledged one.
  */
 import { randomUUID } from 'node:crypto';
 import type { Client, Credentials } from './client.ts';

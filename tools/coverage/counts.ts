@@ -43,7 +43,10 @@ function locate({ start, end }: Span, offsets: Offsets | undefined) {
   return undefined;
 }
 
-/** Returns a function from V8's functions to pairs of a site and its count. A site has an offset `at` in `text`. */
+/**
+ * Returns a function from V8's functions to pairs of a site and its count. A site has an offset `at` in
+ * `text`.
+ */
 export function createReducer<Site extends { readonly at: number | undefined }>(
   text: string,
   sites: readonly Site[],
@@ -90,8 +93,9 @@ export function addCounts(totals: Totals, scripts: readonly Profiler.ScriptCover
 }
 
 /**
- * Returns the indexes of the points that were reached. After an early return, V8 lowers the count only as far as the
- * next `?` or `&&`, and reports the rest of the block as run. So each count is limited to that of the statement before.
+ * Returns the indexes of the points that were reached. After an early return, V8 lowers the count only as far
+ * as the next `?` or `&&`, and reports the rest of the block as run. So each count is limited to that of the
+ * statement before.
  */
 export function selectReached(points: readonly Point[], counts: readonly number[]) {
   const limited: number[] = [];

@@ -1,4 +1,7 @@
-/** npm run coverage: measures which branches of src/ the tests reach. See docs/internals/testing.md#coverage-and-mutants. */
+/**
+ * npm run coverage: measures which branches of src/ the tests reach. See
+ * docs/internals/testing.md#coverage-and-mutants.
+ */
 import {
   chmodSync,
   copyFileSync,
@@ -61,7 +64,10 @@ function stripTypes() {
   }
 }
 
-/** Returns a new folder with a copy of the probe. Some tests run programs as other users, who must write there too. */
+/**
+ * Returns a new folder with a copy of the probe. Some tests run programs as other users, who must write there
+ * too.
+ */
 function createInbox() {
   const inbox = mkdtempSync(join(tmpdir(), 'lockholm-coverage-'));
   const prefixes = [inRoot('src'), built].map((folder) => `${pathToFileURL(folder)}/`);

@@ -63,7 +63,10 @@ export function findMutants(text: string) {
 export const applyMutant = (text: string, { start, end, replacement }: Mutant) =>
   text.slice(0, start) + replacement + text.slice(end);
 
-/** Draws from pairs of path and text. A mutant's rank depends on its own code, so edits elsewhere do not reshuffle a sample. */
+/**
+ * Draws from pairs of path and text. A mutant's rank depends on its own code, so edits elsewhere do not
+ * reshuffle a sample.
+ */
 export function drawSample(sources: readonly (readonly [string, string])[], size: number, seed: number) {
   const all = sources.flatMap(([path, text]) =>
     [...Map.groupBy(findMutants(text), ({ start, end }) => text.slice(start, end))].flatMap(([code, same]) =>
@@ -78,8 +81,8 @@ export function drawSample(sources: readonly (readonly [string, string])[], size
 }
 
 /**
- * Returns the results of the tests that reach a mutant. If its file has changed, all that used it count. Cheap tests
- * come first, and those that run most of the file, because they are likely to be about it.
+ * Returns the results of the tests that reach a mutant. If its file has changed, all that used it count.
+ * Cheap tests come first, and those that run most of the file, because they are likely to be about it.
  */
 export function findReaching({ path, trigger }: Mutant & { path: string }, results: readonly Result[]) {
   const index = pointsOf(path).findIndex(({ start, minus }) => start === trigger && !minus);
@@ -90,8 +93,8 @@ export function findReaching({ path, trigger }: Mutant & { path: string }, resul
 }
 
 /**
- * Runs tests until one fails twice that passes without the mutant: a single failure could be an accident. A mutant has
- * survived only if all of them passed.
+ * Runs tests until one fails twice that passes without the mutant: a single failure could be an accident. A
+ * mutant has survived only if all of them passed.
  */
 export async function judge<Test extends { readonly test: string }>(
   tests: readonly Test[],

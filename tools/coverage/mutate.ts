@@ -1,6 +1,6 @@
 /**
- * npm run mutate: removes checks at random, and lists those that no test misses. It changes only a copy of the project.
- * See docs/internals/testing.md#coverage-and-mutants.
+ * npm run mutate: removes checks at random, and lists those that no test misses. It changes only a copy of
+ * the project. See docs/internals/testing.md#coverage-and-mutants.
  */
 import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';

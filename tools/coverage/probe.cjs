@@ -1,10 +1,10 @@
 /**
- * Records V8's coverage of one process or thread, and adds itself to those that it starts. Each test file gets a copy
- * in a folder of its own, to which the copy writes. Nothing in src/ or in a build refers to it.
+ * Records V8's coverage of one process or thread, and adds itself to those that it starts. Each test file
+ * gets a copy in a folder of its own, to which the copy writes. Nothing in src/ or in a build refers to it.
  * It is CommonJS, because `--require` must load it into every program before types are stripped.
  *
- * NODE_V8_COVERAGE is not enough: it records nothing in the sandbox or in a killed process, and it writes the counts
- * of every library.
+ * NODE_V8_COVERAGE is not enough: it records nothing in the sandbox or in a killed process, and it writes the
+ * counts of every library.
  */
 const childProcess = require('node:child_process');
 const { hash, randomUUID } = require('node:crypto');
@@ -43,7 +43,8 @@ function write(path, text) {
     writeFileSync(`${path}.part`, text);
     renameSync(`${path}.part`, path);
   } catch {
-    // Some tests exhaust descriptors or limit file sizes. Losing counts is better than crashing their programs.
+    // Some tests exhaust descriptors or limit file sizes. Losing counts is better than crashing their
+    // programs.
   }
 }
 
@@ -153,7 +154,8 @@ if (process.env.NODE_OPTIONS === preload) delete process.env.NODE_OPTIONS;
 setInterval(save, SAVE_MS).unref();
 process.on('exit', save);
 if (threads.isMainThread) watchKills();
-// The runner may be busy reducing counts when a test file ends, so its own clock would overstate the file's cost.
+// The runner may be busy reducing counts when a test file ends, so its own clock would overstate the file's
+// cost.
 if (process.ppid === runner)
   process.on('exit', () => write(`${__dirname}/seconds`, String(process.uptime())));
 if (process.permission) {

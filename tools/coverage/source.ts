@@ -95,7 +95,8 @@ export function findPoints(text: string) {
     return points.push({ kind, start, end, ...more }) - 1;
   };
   const isStatement = ({ type }: SyntaxNode) => STATEMENT.test(type);
-  // After `a && (await b)`, V8 applies the count of `b` to what follows, up to the next `await` or control statement.
+  // After `a && (await b)`, V8 applies the count of `b` to what follows, up to the next `await` or control
+  // statement.
   const isUncounted = (node: SyntaxNode): boolean => {
     const before = previous.get(node);
     if (before?.type === 'TryStatement' && before.end > node.end) return true;

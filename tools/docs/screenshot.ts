@@ -1,4 +1,7 @@
-/** Takes the README's picture: the console's first screen, on a real server of a German company at a US provider. */
+/**
+ * Takes the README's picture: the console's first screen, on a real server of a German company at a US
+ * provider.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempDisposable } from 'node:fs/promises';

@@ -1,6 +1,7 @@
 /**
- * Writes docs/reference/commands.md from the program's own tree of commands. The page must be the same on every
- * machine, so an option whose default depends on the machine needs a description of it: `.default(value, 'this machine')`.
+ * Writes docs/reference/commands.md from the program's own tree of commands. The page must be the same on
+ * every machine, so an option whose default depends on the machine needs a description of it:
+ * `.default(value, 'this machine')`.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -82,7 +83,8 @@ function describeCommand(command: Command): string {
     command.usage().replace('[options]', '').trim(),
     ...required.map(({ flags }) => flags),
   ].filter((part) => part !== '');
-  // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it does.
+  // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it
+  // does.
   const isMechanism = /^lockholm hsm \w+ (?:wrap|unwrap|sign|verify) /.test(nameOf(command));
   const links = sets.map(({ title }) => link(title, `${title} options`));
   return paragraphs([

@@ -1,5 +1,6 @@
 /**
- * Writes docs/reference/compatibility.md from the service model and the operation table: what is built and what is not.
+ * Writes docs/reference/compatibility.md from the service model and the operation table: what is built and
+ * what is not.
  *   node tools/generate/compatibility.ts
  */
 
@@ -62,7 +63,10 @@ const sections: Readonly<Record<string, () => string>> = {
     '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant), and serves [their logs](../use/log.md).\n',
 };
 
-/** The number of operations that AWS has. The models in tools/models cannot supply it, because some are excerpts. */
+/**
+ * The number of operations that AWS has. The models in tools/models cannot supply it, because some are
+ * excerpts.
+ */
 const awsOperations: Readonly<Record<string, number>> = {
   cloudhsm: 18,
   cloudtrail: 60,

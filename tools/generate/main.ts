@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 
 /**
- * The files that generators and their formatter read, and the folders that they write to. A generator finds the
- * clone by its own path.
+ * The files that generators and their formatter read, and the folders that they write to. A generator finds
+ * the clone by its own path.
  */
 const parts = ['package.json', 'biome.json', '.gitignore', 'src', 'tools', 'docs', 'schemas', 'packaging'];
 
@@ -15,7 +15,8 @@ const generators = (root: string) =>
   readdirSync(join(root, 'tools/generate')).filter((name) => name.endsWith('.ts') && name !== 'main.ts');
 
 export const generate = async (root = inRoot()) => {
-  // The other generators import the services, which import their shapes. The last one counts the lines of src/.
+  // The other generators import the services, which import their shapes. The last one counts the lines of
+  // src/.
   const rank = (name: string) => ({ 'shapes.ts': 0, 'architecture.ts': 2 })[name] ?? 1;
   for (const name of generators(root).sort((a, b) => rank(a) - rank(b))) {
     const { code, output } = await run(pinnedNode, [join(root, 'tools/generate', name)], { capture: true });
@@ -23,7 +24,10 @@ export const generate = async (root = inRoot()) => {
   }
 };
 
-/** Throws a Failure if a generated file is out of date. The generators run in a copy, so the clone is unchanged. */
+/**
+ * Throws a Failure if a generated file is out of date. The generators run in a copy, so the clone is
+ * unchanged.
+ */
 export const checkGenerated = async () => {
   const copy = mkdtempSync(join(tmpdir(), 'lockholm-generate-'));
   try {

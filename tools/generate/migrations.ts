@@ -1,4 +1,7 @@
-/** Writes an empty migration for each new `sinceSchema` of a table, so that an older Lockholm refuses the database. */
+/**
+ * Writes an empty migration for each new `sinceSchema` of a table, so that an older Lockholm refuses the
+ * database.
+ */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Writes the alert rules and their page from the problems that subsystems declare, and the Grafana dashboard. */
+/**
+ * Writes the alert rules and their page from the problems that subsystems declare, and the Grafana dashboard.
+ */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,9 +1,10 @@
 /**
- * Writes src/base/aws/shapes/<service>.ts from each service model in tools/models (the JSON form of botocore):
+ * Writes src/base/aws/shapes/<service>.ts from each service model in tools/models (the JSON form of
+ * botocore):
  *   node tools/generate/shapes.ts
- * Each operation gets the types of its input and output and their shapes as data (src/base/aws/shape.ts), in the
- * model's order, which is the order of validation errors. Blobs are Uint8Array and timestamps are milliseconds
- * since the epoch; src/server/platform/api/json/ converts both.
+ * Each operation gets the types of its input and output and their shapes as data (src/base/aws/shape.ts), in
+ * the model's order, which is the order of validation errors. Blobs are Uint8Array and timestamps are
+ * milliseconds since the epoch; src/server/platform/api/json/ converts both.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -26,7 +27,10 @@ interface ModelShape {
   readonly max?: number;
   readonly pattern?: string;
   readonly enum?: readonly string[];
-  /** The values that a validation error lists, if they differ from `enum`. This is our extension to AWS's models. */
+  /**
+   * The values that a validation error lists, if they differ from `enum`. This is our extension to AWS's
+   * models.
+   */
   readonly shownEnum?: readonly string[];
   readonly sensitive?: boolean;
 }

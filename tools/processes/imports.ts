@@ -51,8 +51,8 @@ export function parseSource(path: string, text: string): ParsedFile {
 const packageOf = (name: string): string => name.split('/', name.startsWith('@') ? 2 : 1).join('/');
 
 /**
- * Follows all imports from these files. `main.ts` is the entry of several processes, and chooses between them with
- * `import()`, so its imports on demand count only if they are among the entries.
+ * Follows all imports from these files. `main.ts` is the entry of several processes, and chooses between them
+ * with `import()`, so its imports on demand count only if they are among the entries.
  */
 export function loadedFrom(entries: readonly string[]): Loaded {
   const found = new Set(entries);

@@ -1,4 +1,7 @@
-/** Lockholm's processes, with the secrets that each can see. docs/internals/processes.md shows this table, and test/house/ checks it. */
+/**
+ * Lockholm's processes, with the secrets that each can see. docs/internals/processes.md shows this table, and
+ * test/house/ checks it.
+ */
 import { parseFile } from './imports.ts';
 
 /** The files in src/ without which a secret cannot be opened by Lockholm's own code. */

@@ -1,7 +1,7 @@
 /**
- * node tools/release/archive.ts <folder> <target> <gzip level>: writes a .tgz that depends only on the names and contents of the
- * files, and on which are executable. Run it with the pinned Node, because versions of zlib compress differently.
- * See https://reproducible-builds.org/docs/archives/.
+ * node tools/release/archive.ts <folder> <target> <gzip level>: writes a .tgz that depends only on the names
+ * and contents of the files, and on which are executable. Run it with the pinned Node, because versions of
+ * zlib compress differently. See https://reproducible-builds.org/docs/archives/.
  */
 import { createWriteStream, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -9,7 +9,8 @@ import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs
 const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
 
 /**
- * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
+ * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do
+ * not mix.
  */
 export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap: '' | 'hidden' = '') => {
   const made = `${folder}.${process.pid}`;

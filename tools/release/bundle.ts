@@ -1,7 +1,8 @@
 /**
- * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
- * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
- * Coverage asks for `hidden` source maps, which no bundle refers to.
+ * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries.
+ * Common modules go to `shared/`. Unbundled, a server spends most of its startup time loading a thousand
+ * modules. Tests name a module to add to the front. Coverage asks for `hidden` source maps, which no bundle
+ * refers to.
  */
 import { basename } from 'node:path';
 import { type OutputOptions, type Plugin, rolldown } from 'rolldown';
@@ -19,7 +20,10 @@ const addToFront: Plugin = {
   },
 };
 
-/** The clients of AWS's SDK are taken as ES modules, from which unused commands can be dropped. That saves 3.6 MB. */
+/**
+ * The clients of AWS's SDK are taken as ES modules, from which unused commands can be dropped. That saves 3.6
+ * MB.
+ */
 const awsModules: Plugin = {
   name: 'aws-modules',
   resolveId: {
@@ -31,8 +35,9 @@ const awsModules: Plugin = {
 };
 
 /**
- * When an ES module imports one of Node's modules, Node reads all its properties, also those that load more code on first
- * use. For `node:http` that is its WebSocket client, which no command needs. CommonJS reads them on demand.
+ * When an ES module imports one of Node's modules, Node reads all its properties, also those that load more
+ * code on first use. For `node:http` that is its WebSocket client, which no command needs. CommonJS reads
+ * them on demand.
  */
 const lazyBuiltins: Plugin = {
   name: 'lazy-builtins',

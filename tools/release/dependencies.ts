@@ -1,4 +1,7 @@
-/** Describes the third-party code in a package: the run-time dependencies of the lock files, and this platform's Node. */
+/**
+ * Describes the third-party code in a package: the run-time dependencies of the lock files, and this
+ * platform's Node.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { inRoot } from '../bootstrap/project.mjs';
 

@@ -31,8 +31,8 @@ export const securityReleases = (changelog: string) =>
     .flatMap((notes) => /^[0-9-]+, Version ([0-9]+\.[0-9]+\.[0-9]+) /.exec(notes)?.[1] ?? []);
 
 /**
- * Returns a line for each pinned package that lacks a security release. `available` maps packages to their newest
- * version in the registry, if known.
+ * Returns a line for each pinned package that lacks a security release. `available` maps packages to their
+ * newest version in the registry, if known.
  */
 export const lackingLines = (pins: Versions, available: Versions, releases: readonly string[]) =>
   Object.entries(pins).flatMap(([name, pinned]) => {

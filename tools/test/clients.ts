@@ -1,6 +1,6 @@
 /**
- * The stock Python clients that tests run (boto3, the `aws` command, the AWS Encryption SDK), in test/.cache/venv.
- * Installed again only when test/requirements.txt changes.
+ * The stock Python clients that tests run (boto3, the `aws` command, the AWS Encryption SDK), in
+ * test/.cache/venv. Installed again only when test/requirements.txt changes.
  */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -14,7 +14,10 @@ const ensureTestClients = async () => {
   for (const [name, program] of Object.entries(served)) writeScript(name, program);
 };
 
-/** Maps wrapper scripts to programs that tests run in a long-lived server, because loading dominates their run time. */
+/**
+ * Maps wrapper scripts to programs that tests run in a long-lived server, because loading dominates their run
+ * time.
+ */
 const served = { aws: 'aws', 'served-python': 'python' };
 
 const writeScript = (name: string, program: string) => {
@@ -26,8 +29,8 @@ exec "$folder/python" -I -S "$folder/../../../support/python/client.py" ${progra
 };
 
 /**
- * Installs the clients, runs `body` while their servers are running, and returns its result. If they cannot be
- * installed, `body` still runs, and the tests that need them report it (test/support/programs.ts).
+ * Installs the clients, runs `body` while their servers are running, and returns its result. If they cannot
+ * be installed, `body` still runs, and the tests that need them report it (test/support/programs.ts).
  */
 export const withTestClients = async <T>(body: () => Promise<T>): Promise<T> => {
   try {

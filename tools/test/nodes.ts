@@ -1,6 +1,6 @@
 /**
- * Runs tests against two nodes on PostgreSQL, with calls alternating between them: `npm run test:nodes`, for the files
- * below, or `npm run test:nodes -- FILE...`. The objects are in a bucket of another Lockholm.
+ * Runs tests against two nodes on PostgreSQL, with calls alternating between them: `npm run test:nodes`, for
+ * the files below, or `npm run test:nodes -- FILE...`. The objects are in a bucket of another Lockholm.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,9 @@ import { startLockholmStore } from '../../test/support/buckets.ts';
 import { startPostgres } from '../../test/support/postgres.ts';
 import { skipWithout } from '../../test/support/programs.ts';
 
-/** Tests in these files that cannot run on nodes are skipped, with their reason: test/support/one-server.ts. */
+/**
+ * Tests in these files that cannot run on nodes are skipped, with their reason: test/support/one-server.ts.
+ */
 const API_TESTS = [
   'test/{server/platform/auth,system/clients}/*.test.ts',
   'test/server/services/**/*.test.ts',

@@ -1,5 +1,6 @@
 /**
- * Creates a Python virtual environment from a requirements file, and recreates it only when that file changes:
+ * Creates a Python virtual environment from a requirements file, and recreates it only when that file
+ * changes:
  *   node tools/test/python-venv.ts <folder> <requirements file>
  */
 import { createHash } from 'node:crypto';
@@ -23,7 +24,8 @@ export const ensureVenv = async (venv: string, requirementsFile: string) => {
 };
 
 /**
- * Debian's python3 comes without the packages that `python3 -m venv` needs; virtualenv from PyPI does not need them.
+ * Debian's python3 comes without the packages that `python3 -m venv` needs; virtualenv from PyPI does not
+ * need them.
  */
 const makeVenv = async (venv: string) => {
   mkdirSync(dirname(venv), { recursive: true });

@@ -1,6 +1,6 @@
 /**
- * Node's `spec` reporter, with the slowest files and $TEST_NOTE before the summary. Whenever a test file ends, it adds
- * a line to the file $TEST_RESULTS: seconds, `pass` or `fail`, and the path, separated by tabs.
+ * Node's `spec` reporter, with the slowest files and $TEST_NOTE before the summary. Whenever a test file
+ * ends, it adds a line to the file $TEST_RESULTS: seconds, `pass` or `fail`, and the path, separated by tabs.
  */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -1,4 +1,6 @@
-/** The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them. */
+/**
+ * The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them.
+ */
 import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';

@@ -1,4 +1,7 @@
-/** An arrangement is the file under one way to encrypt: the stored object, and its subject in the custody report. */
+/**
+ * An arrangement is the file under one way to encrypt: the stored object, and its subject in the custody
+ * report.
+ */
 import type { WayId } from '../../src/base/aws/shapes/lockholm.ts';
 
 export const BUCKET = 'tour';

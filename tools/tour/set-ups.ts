@@ -28,7 +28,10 @@ async function withSettings(folder: string, name: string, facts: Facts, more: ob
 export const startProvider = async (folder: string, hasConsole: boolean): Promise<Server> =>
   serve({ ...(await withSettings(folder, 'data', atProvider)), hasConsole });
 
-/** A server keeps all its HSMs in one place, so HSMs on the customer's machine need a second server of the provider. */
+/**
+ * A server keeps all its HSMs in one place, so HSMs on the customer's machine need a second server of the
+ * provider.
+ */
 export async function startProviderWithOwnHsms(folder: string): Promise<Server> {
   const hsms = join(folder, 'own-hsms');
   const facts = [

@@ -1,4 +1,7 @@
-/** The file that each arrangement encrypts. It is random on each run, so its content cannot be known in advance. */
+/**
+ * The file that each arrangement encrypts. It is random on each run, so its content cannot be known in
+ * advance.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 
 const ROWS = 2_000;

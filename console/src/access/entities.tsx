@@ -1,4 +1,7 @@
-/** The pages of a user, a group and a role. Each part loads separately, since the caller may be allowed to see only some. */
+/**
+ * The pages of a user, a group and a role. Each part loads separately, since the caller may be allowed to see
+ * only some.
+ */
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';

@@ -19,7 +19,9 @@ export const Text = ({ children }: { readonly children: ReactNode }) => (
   <span className="activity-text">{children || '-'}</span>
 );
 
-/** Returns a caller or an address for a reader. In records, this server's services have the names of AWS's. */
+/**
+ * Returns a caller or an address for a reader. In records, this server's services have the names of AWS's.
+ */
 export const originInWords = (name = ''): string =>
   addressInWords(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
 

@@ -1,4 +1,7 @@
-/** Converts between wire formats and the types of src/base/aws/shapes: blobs are Uint8Array, timestamps milliseconds. */
+/**
+ * Converts between wire formats and the types of src/base/aws/shapes: blobs are Uint8Array, timestamps
+ * milliseconds.
+ */
 import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { children, childText } from './xml.ts';
 
@@ -51,7 +54,9 @@ export const fromJson = (shape: Shape, value: unknown): unknown =>
     type === 'blob' ? fromBase64(String(each)) : Math.round(Number(each) * 1000),
   );
 
-/** Returns the parameters of a form. Each name begins with `prefix`, which ends in a dot unless it is empty. */
+/**
+ * Returns the parameters of a form. Each name begins with `prefix`, which ends in a dot unless it is empty.
+ */
 export function toForm(shape: Shape, value: unknown, dialect: Dialect, prefix = ''): [string, string][] {
   const name = prefix.slice(0, -1);
   switch (shape.type) {

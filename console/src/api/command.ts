@@ -11,7 +11,9 @@ export { quote };
 /** An object is written as JSON, and a boolean as `--name` or `--no-name`. */
 export type CommandOptions = Readonly<Record<string, string | number | boolean | object | undefined>>;
 
-/** `awsCommand('s3api', 'create-bucket', { bucket })`. The chosen Region is added, unless `options` has one. */
+/**
+ * `awsCommand('s3api', 'create-bucket', { bucket })`. The chosen Region is added, unless `options` has one.
+ */
 export function awsCommand(service: string, operation: string, options: CommandOptions = {}): string {
   const words = Object.entries({ ...options, region: options.region ?? region.get() }).flatMap(
     ([name, value]) => {
@@ -33,14 +35,19 @@ export const kebabCase = (name: string): string =>
 export const lockholmCommand = (command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
 
-/** Precedes `lockholm` commands with the line that puts a clone's program on the path, if the server runs from one. */
+/**
+ * Precedes `lockholm` commands with the line that puts a clone's program on the path, if the server runs from
+ * one.
+ */
 export const runnable = (commands: string): string => [server.exports ?? [], commands].flat().join('\n');
 
 /** The `aws` command replaces such a value with the content of that file or URL, except inside JSON. */
 const isExpanded = (value: unknown): boolean =>
   typeof value === 'string' && /^(?:fileb?|https?):\/\//.test(value);
 
-/** Returns the options for an operation's input. Bytes and secrets are never shown: their option names a file. */
+/**
+ * Returns the options for an operation's input. Bytes and secrets are never shown: their option names a file.
+ */
 export function optionsOf(shape: StructureShape, input: unknown): CommandOptions {
   const options: Record<string, unknown> = {};
   const inJson: Record<string, unknown> = {};

@@ -1,4 +1,6 @@
-/** Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either. */
+/**
+ * Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either.
+ */
 import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { useEffect, useEffectEvent, useMemo } from 'react';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';

@@ -27,7 +27,10 @@ export function useIdentity(): Pick<Session, 'account' | 'arn'> {
   return { account, arn };
 }
 
-/** Asks for a new sign-in. Resolves with its session, or with undefined if the user cancels or becomes another principal. */
+/**
+ * Asks for a new sign-in. Resolves with its session, or with undefined if the user cancels or becomes another
+ * principal.
+ */
 export function renewSession(refused: Session): Promise<Session | undefined> {
   if (session.get() === refused) session.set({ ...refused, isExpired: true });
   return new Promise((resolve) => {

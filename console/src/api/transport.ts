@@ -24,7 +24,10 @@ export interface CallOptions {
   readonly credentials?: Credentials | 'none';
 }
 
-/** Rejects with ApiError. If the sign-in has expired, waits for the user to renew it, and sends the request again. */
+/**
+ * Rejects with ApiError. If the sign-in has expired, waits for the user to renew it, and sends the request
+ * again.
+ */
 export async function send(request: WireRequest, options: CallOptions = {}): Promise<Response> {
   const fixed = { ...options, region: options.region ?? currentRegion.get() };
   if (options.credentials !== undefined) return sendAs(options.credentials, request, fixed);

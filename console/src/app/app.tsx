@@ -27,7 +27,9 @@ export function App() {
   );
 }
 
-/** Each principal and Region has its own instance, so that no cached data or form passes from one to another. */
+/**
+ * Each principal and Region has its own instance, so that no cached data or form passes from one to another.
+ */
 function SignedIn() {
   const [client] = useState(createQueryClient);
   useEffect(() => () => notify(undefined), []);
@@ -43,7 +45,10 @@ function SignedIn() {
 const isThrottled = (error: Error): boolean =>
   error instanceof ApiError && /Throttl|SlowDown|RequestLimitExceeded/.test(error.code);
 
-/** Each call is an event in the account's log, so nothing is reloaded without a reason. A local server needs no network. */
+/**
+ * Each call is an event in the account's log, so nothing is reloaded without a reason. A local server needs
+ * no network.
+ */
 const createQueryClient = (): QueryClient =>
   new QueryClient({
     defaultOptions: {

@@ -17,7 +17,10 @@ import {
   usesKms,
 } from './encryption.tsx';
 
-/** In us-east-1, CreateBucket also succeeds for a bucket that the caller has. The form would then change its encryption. */
+/**
+ * In us-east-1, CreateBucket also succeeds for a bucket that the caller has. The form would then change its
+ * encryption.
+ */
 async function requireUnused(bucket: string): Promise<void> {
   try {
     await s3({ method: 'GET', bucket, query: { location: '' } });

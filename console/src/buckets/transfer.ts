@@ -21,7 +21,10 @@ export const MAX_DOWNLOAD_BYTES = 1024 ** 3;
 /** A browser does not report when it has started to save a file. */
 const SAVE_MS = 60_000;
 
-/** Stores a file with the bucket's default encryption. Unless `mayReplace` is set, it rejects if the object exists. */
+/**
+ * Stores a file with the bucket's default encryption. Unless `mayReplace` is set, it rejects if the object
+ * exists.
+ */
 export async function upload(
   object: ObjectName,
   file: File,

@@ -1,4 +1,6 @@
-/** Forms that change something. They keep their input after an error, and while an expired sign-in is renewed. */
+/**
+ * Forms that change something. They keep their input after an error, and while an expired sign-in is renewed.
+ */
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Form from '@cloudscape-design/components/form';
@@ -9,7 +11,10 @@ import { type ReactNode, useId } from 'react';
 import { EquivalentCommand } from './code.tsx';
 import { ErrorAlert } from './error-alert.tsx';
 
-/** Runs a change, then reloads what the page shows. It also reloads after a failure, since some steps may have succeeded. */
+/**
+ * Runs a change, then reloads what the page shows. It also reloads after a failure, since some steps may have
+ * succeeded.
+ */
 export function useAction<Input = void, Output = unknown>(run: (input: Input) => Promise<Output>) {
   const client = useQueryClient();
   return useMutation({ mutationFn: run, onSettled: () => void client.invalidateQueries() });

@@ -10,7 +10,10 @@ interface LoadedProps<Data> {
 
 export const Loading = () => <StatusIndicator type="loading">Loading</StatusIndicator>;
 
-/** Renders the result of a query once it has arrived. A failed reload keeps it, with the input of any form in it. */
+/**
+ * Renders the result of a query once it has arrived. A failed reload keeps it, with the input of any form in
+ * it.
+ */
 export const Loaded = <Data,>({ query, children }: LoadedProps<Data>) => (
   <>
     {query.error && <ErrorAlert error={query.error} onRetry={() => void query.refetch()} />}

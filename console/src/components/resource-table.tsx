@@ -40,7 +40,10 @@ const PAGE_SIZE = 25;
 const collator = new Intl.Collator(undefined, { numeric: true });
 const orDash = (value: string | number = '') => (value === '' ? '-' : value);
 
-/** A list with search, sorting and pages, and its states: loading, empty, failed and denied. It renders one page at a time. */
+/**
+ * A list with search, sorting and pages, and its states: loading, empty, failed and denied. It renders one
+ * page at a time.
+ */
 export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
   const {
     title,

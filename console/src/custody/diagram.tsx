@@ -140,7 +140,10 @@ function Edges({ placement, isUnknown }: { readonly placement: Placement; readon
   );
 }
 
-/** The numbered steps of a diagram, each with the facts that allow it. Their basis is shown if `withBasis` is set. */
+/**
+ * The numbered steps of a diagram, each with the facts that allow it. Their basis is shown if `withBasis` is
+ * set.
+ */
 export function Steps({ diagram, withBasis }: { readonly diagram: Diagram; readonly withBasis: boolean }) {
   return (
     <ol className="steps">

@@ -63,8 +63,8 @@ export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels 
 }
 
 /**
- * The advice for the first subject of a finding, which the server has tried on that subject's facts. A finding that
- * nothing can end, such as a disclosure, gives way to the next of `others`.
+ * The advice for the first subject of a finding, which the server has tried on that subject's facts. A
+ * finding that nothing can end, such as a disclosure, gives way to the next of `others`.
  */
 export function FirstStep({
   finding: { Title, Actor, Subjects },

@@ -83,7 +83,8 @@ function placeInDirection(
       const start = port(edge.from, 1);
       const end = port(edge.to, -1);
       const route: readonly Point[] = graph.edge(nameOf(edge.from), nameOf(edge.to)).points;
-      // An edge between neighbours has one point between its ends. Longer ones follow theirs around other nodes.
+      // An edge between neighbours has one point between its ends. Longer ones follow theirs around other
+      // nodes.
       const between = route.length > 3 ? route.slice(1, -1) : [];
       const middle = { x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 };
       return { ...edge, middle, path: curve([start, ...bypass(between, isAcross), end], isAcross) };
@@ -91,7 +92,10 @@ function placeInDirection(
   };
 }
 
-/** Straightens a route. Its second and its last but one point are beside the first and the last node that it passes. */
+/**
+ * Straightens a route. Its second and its last but one point are beside the first and the last node that it
+ * passes.
+ */
 function bypass(points: readonly Point[], isAcross: boolean): readonly Point[] {
   const first = points[1];
   const last = points.at(-2);

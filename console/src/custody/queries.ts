@@ -9,7 +9,10 @@ type Model = typeof import('../../../src/base/aws/shapes/lockholm.ts');
 
 let last: Promise<unknown> = Promise.resolve();
 
-/** The server answers two questions of an account at a time, and finishes abandoned ones. So they wait here in turn. */
+/**
+ * The server answers two questions of an account at a time, and finishes abandoned ones. So they wait here in
+ * turn.
+ */
 function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, signal: AbortSignal) {
   const result = last.then((): Promise<OutputOf<Model, N>> => {
     signal.throwIfAborted();
@@ -19,7 +22,9 @@ function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, 
   return result;
 }
 
-/** An answer is dropped with its page. It would otherwise be shown again while a new one loads, or fails to. */
+/**
+ * An answer is dropped with its page. It would otherwise be shown again while a new one loads, or fails to.
+ */
 const gcTime = 0;
 
 export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Model, N>) =>

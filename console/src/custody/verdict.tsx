@@ -43,7 +43,10 @@ export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProp
   </span>
 );
 
-/** The answers of one row. On a narrow screen, they replace the parties' columns of a table within `.by-party`. */
+/**
+ * The answers of one row. On a narrow screen, they replace the parties' columns of a table within
+ * `.by-party`.
+ */
 export const RowVerdicts = ({
   all,
 }: {

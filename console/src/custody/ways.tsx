@@ -1,4 +1,7 @@
-/** The ways to encrypt against the main parties. Equal cells are merged, so ways that change nothing form one block. */
+/**
+ * The ways to encrypt against the main parties. Equal cells are merged, so ways that change nothing form one
+ * block.
+ */
 import Popover from '@cloudscape-design/components/popover';
 import { rowSpanOf } from '../../../src/custody/levels.ts';
 import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';

@@ -1,6 +1,6 @@
 /**
- * Offers to keep the answers about the set-up. The console has only a tenant's rights, so it records the account's own
- * law, and shows the command with which the operator declares the rest on the server's machine.
+ * Offers to keep the answers about the set-up. The console has only a tenant's rights, so it records the
+ * account's own law, and shows the command with which the operator declares the rest on the server's machine.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
@@ -73,7 +73,10 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
 
 const FIRST_ACCOUNT = '000000000000';
 
-/** Returns the command with which the operator declares a set-up for an account, or undefined if the machine is open. */
+/**
+ * Returns the command with which the operator declares a set-up for an account, or undefined if the machine
+ * is open.
+ */
 function declareCommand(setUp: SetUp, account: string): string | undefined {
   const { RunBy, Machine, Host = 'Hosting company', OperatorLaws, HostLaws, YourLaws } = setUp;
   if (Machine === 'undeclared') return undefined;

@@ -1,4 +1,7 @@
-/** A cluster's keys. The server has a record of those that KMS uses and those that were transferred, and of no others. */
+/**
+ * A cluster's keys. The server has a record of those that KMS uses and those that were transferred, and of no
+ * others.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import ColumnLayout from '@cloudscape-design/components/column-layout';
@@ -70,7 +73,9 @@ interface Subject {
   readonly name: string;
 }
 
-/** Lists the keys that have left or entered the HSMs, which the cluster's custody report judges separately. */
+/**
+ * Lists the keys that have left or entered the HSMs, which the cluster's custody report judges separately.
+ */
 export function TransferredKeys({ clusterId }: ClusterProps) {
   const list = asList(useCall(lockholm, 'ReportCustody', { Subject: clusterId }), ({ Report }) => {
     const { subjects, omitted }: Record<'subjects' | 'omitted', readonly Subject[]> = JSON.parse(Report);

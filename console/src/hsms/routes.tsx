@@ -1,4 +1,7 @@
-/** HSM clusters. A task that needs a password or an unlock code shows its command: no such secret enters the browser. */
+/**
+ * HSM clusters. A task that needs a password or an unlock code shows its command: no such secret enters the
+ * browser.
+ */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { ClusterPage, ClustersPage } from './clusters.tsx';

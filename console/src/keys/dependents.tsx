@@ -134,7 +134,10 @@ type DependentsModalProps = KeyProps &
     readonly confirmation?: string;
   };
 
-/** A dialog for a change that makes a key unusable. It can be submitted only once it shows what depends on the key. */
+/**
+ * A dialog for a change that makes a key unusable. It can be submitted only once it shows what depends on the
+ * key.
+ */
 export function DependentsModal({
   metadata,
   effect,

@@ -64,7 +64,10 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
   );
 }
 
-/** S3 accepts any default key, and fails only at the first upload. So the form checks the key, if the user may. */
+/**
+ * S3 accepts any default key, and fails only at the first upload. So the form checks the key, if the user
+ * may.
+ */
 function useKeyWarning(arn: string): string | undefined {
   const isComplete = /:key\/[\w-]{36}$/.test(arn);
   const { data, error } = useKey(arn, isComplete);

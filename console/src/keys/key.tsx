@@ -67,7 +67,10 @@ async function listAllKeys(signal: AbortSignal): Promise<readonly KeyListEntry[]
   return keys;
 }
 
-/** Lists the Region's keys: those with an alias first, in the order in which aliases arrive, so that rows stay in place. */
+/**
+ * Lists the Region's keys: those with an alias first, in the order in which aliases arrive, so that rows stay
+ * in place.
+ */
 export function useKeys(): List<ListedKey> & { readonly aliasError: Error | null } {
   const query = useQuery({ queryKey: ['kms', 'all keys'], queryFn: ({ signal }) => listAllKeys(signal) });
   const aliases = useAliases();

@@ -17,7 +17,10 @@ import type { KeyProps } from './key.tsx';
 
 export const PolicyName = 'default';
 
-/** Saves a policy if the key still has `base`, as GetKeyPolicy returned it. Resolves with false if it has another. */
+/**
+ * Saves a policy if the key still has `base`, as GetKeyPolicy returned it. Resolves with false if it has
+ * another.
+ */
 export async function replacePolicy(KeyId: string, base: string, Policy: string): Promise<boolean> {
   const headers = { 'x-lockholm-replaces': await sha256(base) };
   try {

@@ -1,8 +1,9 @@
 /**
  * A key's administrators and users, as statements of its policy (KMS developer guide, "Default key policy").
  *
- * A statement belongs to a role if it has one of the role's names, and allows no more than the role does. Only the
- * principals of such statements are ever changed. All other statements are kept, and are shown beside the lists.
+ * A statement belongs to a role if it has one of the role's names, and allows no more than the role does.
+ * Only the principals of such statements are ever changed. All other statements are kept, and are shown
+ * beside the lists.
  */
 import { administratorActions, userActions } from '../../../src/base/aws/key-roles.ts';
 import { isKeyPair } from '../../../src/base/aws/key-specs.ts';
@@ -100,7 +101,9 @@ export const roleOf = (statement: Statement, key: KeyKind): Role | undefined =>
     statementsFor(role, key, ['*']).some((model) => isLike(model, statement)),
   );
 
-/** Returns the statements with `arns` added to a role. If the role was narrowed, they get the narrower rights. */
+/**
+ * Returns the statements with `arns` added to a role. If the role was narrowed, they get the narrower rights.
+ */
 export function addMembers(
   all: readonly Statement[],
   key: KeyKind,

@@ -1,4 +1,6 @@
-/** Wraps key material for ImportKeyMaterial with WebCrypto (KMS developer guide, "Encrypt the key material"). */
+/**
+ * Wraps key material for ImportKeyMaterial with WebCrypto (KMS developer guide, "Encrypt the key material").
+ */
 import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import type { KeySpec } from '../../../src/base/aws/shapes/kms.ts';
 

@@ -1,6 +1,6 @@
 /**
- * OpenID Connect's authorization code flow with PKCE (RFC 7636), as a public client. It runs in a second window, so that
- * the page keeps its state. The server verifies the ID token when it is exchanged for a role.
+ * OpenID Connect's authorization code flow with PKCE (RFC 7636), as a public client. It runs in a second
+ * window, so that the page keeps its state. The server verifies the ID token when it is exchanged for a role.
  */
 import type { OidcConfig } from '../../../src/server/console/config.ts';
 import { fromBase64, toBase64 } from '../api/codecs.ts';
@@ -23,7 +23,10 @@ export function finishCallback(): void {
   window.close();
 }
 
-/** MUST be called while a click is handled, or the browser blocks the window. It stays pending if that is closed. */
+/**
+ * MUST be called while a click is handled, or the browser blocks the window. It stays pending if that is
+ * closed.
+ */
 export async function signInByOidc(config: OidcConfig, RoleArn: string): Promise<void> {
   const popup = window.open('', '_blank', 'popup,width=520,height=680');
   if (popup === null) throw new Error('The browser blocked the sign-in window. Allow pop-ups for this page.');

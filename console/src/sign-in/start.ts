@@ -16,7 +16,10 @@ function takeLink(): string {
   return link;
 }
 
-/** Another tenant's page could sign its visitor in to that tenant's account, and wait for key material to be imported. */
+/**
+ * Another tenant's page could sign its visitor in to that tenant's account, and wait for key material to be
+ * imported.
+ */
 function isFromOtherPage(): boolean {
   const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
   return navigation?.serverTiming?.some(({ name }) => name === 'other-page') === true;

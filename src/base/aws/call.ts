@@ -1,6 +1,6 @@
 /**
- * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline (`server/platform/api/`)
- * and the services (`server/services/kms/`, ...).
+ * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline
+ * (`server/platform/api/`) and the services (`server/services/kms/`, ...).
  */
 import type { AccountId, Region } from '../ids.ts';
 import type { StepBudget } from '../scheduling/step-budget.ts';
@@ -9,8 +9,8 @@ import type { StructureShape } from './shape.ts';
 
 /**
  * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
- * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's account, but is
- * not a member of it.
+ * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's
+ * account, but is not a member of it.
  */
 export interface Caller {
   readonly type:
@@ -28,13 +28,16 @@ export interface Caller {
   readonly principalId: string;
   readonly accessKeyId?: string;
   /**
-   * The id of the access key that the operator created, if the caller uses it, or credentials that were obtained with
-   * it in any number of steps. It is `init` for the calls of an init file.
+   * The id of the access key that the operator created, if the caller uses it, or credentials that were
+   * obtained with it in any number of steps. It is `init` for the calls of an init file.
    */
   readonly operatorCredential?: string;
   /** Present for temporary credentials. */
   readonly session?: SessionClaims;
-  /** The id of the console's link or session that stands in for the credential (server/platform/auth/console-sessions.ts). */
+  /**
+   * The id of the console's link or session that stands in for the credential
+   * (server/platform/auth/console-sessions.ts).
+   */
   readonly consoleKey?: string;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
   readonly rolePath?: string;
@@ -42,7 +45,10 @@ export interface Caller {
   readonly webIdentity?: WebIdentity;
   /** The service that calls on the user's behalf, such as `s3.amazonaws.com`. */
   readonly invokedBy?: string;
-  /** The value of `aws:SourceArn`: the resource on whose behalf a service calls. Absent if it calls for a user. */
+  /**
+   * The value of `aws:SourceArn`: the resource on whose behalf a service calls. Absent if it calls for a
+   * user.
+   */
   readonly sourceArn?: string;
 }
 
@@ -72,7 +78,9 @@ export interface SessionClaims {
   /** Seconds since the epoch. */
   readonly issued: number;
   readonly expires: number;
-  /** Inline session policies; `managed` refers to managed ones. Both are absent if nothing limits the session. */
+  /**
+   * Inline session policies; `managed` refers to managed ones. Both are absent if nothing limits the session.
+   */
   readonly policies?: readonly string[];
   readonly managed?: readonly string[];
   readonly tags?: readonly { readonly Key: string; readonly Value: string }[];
@@ -96,7 +104,10 @@ export interface Signature {
   /** Where the signature is, in the words of `s3:authType`. */
   readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
   readonly isVersion2?: true;
-  /** The signing time, in milliseconds since the epoch. Version 2 signs none and gets 0, which exceeds any age limit. */
+  /**
+   * The signing time, in milliseconds since the epoch. Version 2 signs none and gets 0, which exceeds any age
+   * limit.
+   */
   readonly time: number;
   /** The hash of the body that the signature covers, or a placeholder such as UNSIGNED-PAYLOAD. */
   readonly payloadHash: string;
@@ -165,13 +176,15 @@ export interface Call<Change = unknown> {
   readonly sourceIp: string;
   readonly userAgent: string;
   readonly referer?: string | undefined;
-  /** The header `x-lockholm-replaces`: the base64 SHA-256 of the policy that PutKeyPolicy is meant to replace. */
+  /**
+   * The header `x-lockholm-replaces`: the base64 SHA-256 of the policy that PutKeyPolicy is meant to replace.
+   */
   readonly replaces?: string | undefined;
   /** Absent for unsigned requests and internal calls. */
   readonly signature?: Signature | undefined;
   /**
-   * The TLS version of the client's connection, such as 1.3: the value of `s3:TlsVersion`. It is 0 if the client uses
-   * TLS and its version is unknown; undefined if the connection is not encrypted.
+   * The TLS version of the client's connection, such as 1.3: the value of `s3:TlsVersion`. It is 0 if the
+   * client uses TLS and its version is unknown; undefined if the connection is not encrypted.
    */
   readonly tlsVersion: string | undefined;
   /** A fixed id for the resource that the call creates. Init files can set it on a server with `--dev`. */
@@ -180,21 +193,22 @@ export interface Call<Change = unknown> {
   /** Shared by all policy decisions of the call. */
   readonly budget: StepBudget;
   /**
-   * Commits a state change and this call's success event in one transaction. MUST be the last thing that can fail in an
-   * operation. It may be called a second time only after it rejected with StoreError `conflict`.
+   * Commits a state change and this call's success event in one transaction. MUST be the last thing that can
+   * fail in an operation. It may be called a second time only after it rejected with StoreError `conflict`.
    */
   readonly commit: Commit<Change>;
 }
 
 /**
- * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted` are
- * the default of a parameter that the request left out: `Null` finds the key absent, and other operators compare them.
+ * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted`
+ * are the default of a parameter that the request left out: `Null` finds the key absent, and other operators
+ * compare them.
  */
 export type ConditionValues = (readonly string[] & { readonly isOmitted?: true }) | undefined;
 
 /**
- * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was created
- * from, or its account, whose own policies then decide.
+ * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was
+ * created from, or its account, whose own policies then decide.
  */
 export type GrantMatch = 'caller' | 'source' | 'account';
 
@@ -214,8 +228,8 @@ export interface Target {
   /** If true, identity policies apply only as far as the resource's policy delegates to them. */
   readonly policyIsRequired?: boolean;
   /**
-   * Looks up a condition key of the request or resource by its lower-case name. Values are loaded only when a policy
-   * tests them, so the result may be a promise.
+   * Looks up a condition key of the request or resource by its lower-case name. Values are loaded only when a
+   * policy tests them, so the result may be a promise.
    */
   readonly conditions?: (key: string) => ConditionValues | Promise<ConditionValues>;
   /** Looks for a grant that allows the action. It is called only if no policy allows it. */
@@ -231,7 +245,8 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
   readonly output: StructureShape | null;
   readonly readOnly: boolean;
   /**
-   * Looks up the resources in the input without checking their state. The pipeline authorises `targets` before `run`.
+   * Looks up the resources in the input without checking their state. The pipeline authorises `targets`
+   * before `run`.
    */
   resolve(input: Input, call: Call<Change>): Promise<Resolution<Resolved>> | Resolution<Resolved>;
   run(input: Input, call: Call<Change>, resolved: Resolved): Promise<Output> | Output;
@@ -257,8 +272,8 @@ export interface Service {
 }
 
 /**
- * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from a small daily
- * allowance of the account: docs/internals/decisions/ledger.md.
+ * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from
+ * a small daily allowance of the account: docs/internals/decisions/ledger.md.
  */
 export type AtLimit = 'refused' | 'overdraft' | 'allowed';
 

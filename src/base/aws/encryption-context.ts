@@ -1,7 +1,7 @@
 /**
- * The canonical bytes of an encryption context, bound into every ciphertext as associated data: u32 count, then for
- * each pair, sorted by the UTF-8 bytes of its key: u32 length, key, u32 length, value. An absent context is encoded as
- * an empty one. See docs/internals/formats/ciphertext.md.
+ * The canonical bytes of an encryption context, bound into every ciphertext as associated data: u32 count,
+ * then for each pair, sorted by the UTF-8 bytes of its key: u32 length, key, u32 length, value. An absent
+ * context is encoded as an empty one. See docs/internals/formats/ciphertext.md.
  */
 export type EncryptionContext = Readonly<Record<string, string>>;
 

@@ -1,4 +1,7 @@
-/** The actions of a key's administrators and users (KMS developer guide, "Default key policy"), without `kms:`. */
+/**
+ * The actions of a key's administrators and users (KMS developer guide, "Default key policy"), without
+ * `kms:`.
+ */
 import type { KeyUsageType } from './shapes/kms.ts';
 
 export const administratorActions = [

@@ -1,6 +1,7 @@
 /**
- * The single table of AWS KMS key specs (KMS developer guide, "Key spec reference"; KMS API reference, "CreateKey"). To
- * add support for a spec, mark it `supported`: the compiler then reports the code that its family still lacks.
+ * The single table of AWS KMS key specs (KMS developer guide, "Key spec reference"; KMS API reference,
+ * "CreateKey"). To add support for a spec, mark it `supported`: the compiler then reports the code that its
+ * family still lacks.
  */
 import type { KeySpec, KeyUsageType, OriginType } from './shapes/kms.ts';
 
@@ -9,7 +10,9 @@ export type Curve = 'prime256v1' | 'secp384r1' | 'secp521r1' | 'secp256k1' | 'ed
 export interface KeySpecRow {
   /** Keys of one family are generated, used and imported by the same code. */
   readonly family: string;
-  /** The size in bits of the secret, modulus or curve. For ML-DSA and ML-KEM, the number of the parameter set. */
+  /**
+   * The size in bits of the secret, modulus or curve. For ML-DSA and ML-KEM, the number of the parameter set.
+   */
   readonly size: number;
   /** OpenSSL's name of the elliptic curve. */
   readonly curve?: Curve;

@@ -1,6 +1,6 @@
 /**
- * Shapes of the operator's operations, and the TypeScript types derived from them. Each member is declared once, in a
- * shape that the wire format, the server and the commands share.
+ * Shapes of the operator's operations, and the TypeScript types derived from them. Each member is declared
+ * once, in a shape that the wire format, the server and the commands share.
  */
 import type { Shape, StructureShape } from './shape.ts';
 
@@ -11,7 +11,10 @@ interface Structure<M extends Members, Optional extends string> extends Structur
   readonly required: readonly Exclude<keyof M & string, Optional>[];
 }
 
-/** The value that a shape describes, as operations take and return it. In JSON, a `Blob` is a string of base64. */
+/**
+ * The value that a shape describes, as operations take and return it. In JSON, a `Blob` is a string of
+ * base64.
+ */
 export type ValueOf<S, Blob = Uint8Array> = S extends { readonly type: 'structure' }
   ? StructureValue<S, Blob>
   : S extends { readonly type: 'list'; readonly member: infer Member }
@@ -64,7 +67,8 @@ export const accountId = { type: 'string', pattern: '[0-9]{12}' } as const;
 export const accessKeyId = { type: 'string', pattern: '[A-Z0-9]{16,128}' } as const;
 
 /**
- * Names are shown in lists, so they have no line breaks, control characters or marks that change the text's direction.
+ * Names are shown in lists, so they have no line breaks, control characters or marks that change the text's
+ * direction.
  */
 export const displayName = {
   type: 'string',

@@ -1,8 +1,9 @@
 /** Pagination for all services, which differ only in their member names, tokens and errors. */
 
 /**
- * Creates the token that continues a listing after `position`. The token names its listing, so other listings reject
- * it. It is neither encrypted nor authenticated: clients can change it, so a parsed position MUST be validated.
+ * Creates the token that continues a listing after `position`. The token names its listing, so other listings
+ * reject it. It is neither encrypted nor authenticated: clients can change it, so a parsed position MUST be
+ * validated.
  */
 export const makePageToken = (listing: string, ...position: readonly (string | number)[]): string =>
   Buffer.from(JSON.stringify([listing, ...position])).toString('base64url');
@@ -23,7 +24,9 @@ export const isPageKey = (key: unknown): key is string =>
 
 /** A page ends with the item that reaches this size, so that encoding it takes little time and memory. */
 export const PAGE_BYTES = 1024 * 1024;
-/** The bytes of a member's name and punctuation, and the further bytes of a character that has to be escaped. */
+/**
+ * The bytes of a member's name and punctuation, and the further bytes of a character that has to be escaped.
+ */
 const MEMBER_BYTES = 24;
 const ESCAPE_BYTES = 5;
 const UNESCAPED = /[ !#-%(-;=?-[\]-~]+/g;
@@ -37,7 +40,9 @@ export function encodedSize(value: unknown): number {
   return Object.values(value).reduce((sum: number, member) => sum + encodedSize(member), MEMBER_BYTES);
 }
 
-/** Collects the items of a page, which ends by count or by bytes. It takes the first item whatever its size. */
+/**
+ * Collects the items of a page, which ends by count or by bytes. It takes the first item whatever its size.
+ */
 export class PageItems<T> {
   readonly items: T[] = [];
   readonly #limit: number;
@@ -57,8 +62,8 @@ export class PageItems<T> {
 }
 
 /**
- * Returns a page of at most `limit` items and, if more follow, the token of the next page. `remaining` begins after the
- * previous page. It MUST have more than `limit` items unless the listing ends there.
+ * Returns a page of at most `limit` items and, if more follow, the token of the next page. `remaining` begins
+ * after the previous page. It MUST have more than `limit` items unless the listing ends there.
  */
 export function takePage<T>(
   remaining: readonly T[],

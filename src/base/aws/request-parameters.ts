@@ -1,7 +1,7 @@
 /**
- * Formats request parameters for the journal as CloudTrail does: the names of structure members begin in lower case, at
- * any depth, and maps are left unchanged. See AWS KMS Developer Guide, "TagResource" and "Encrypt" under "Examples of
- * AWS KMS log entries".
+ * Formats request parameters for the journal as CloudTrail does: the names of structure members begin in
+ * lower case, at any depth, and maps are left unchanged. See AWS KMS Developer Guide, "TagResource" and
+ * "Encrypt" under "Examples of AWS KMS log entries".
  */
 import type { Json, JsonObject } from '../text/json.ts';
 import type { Shape, StructureShape } from './shape.ts';

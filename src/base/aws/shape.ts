@@ -1,6 +1,6 @@
 /**
- * The types that describe AWS service models as data. The generated files in `base/aws/shapes/` contain such shapes, and
- * `server/platform/api/` uses them to decode, validate and encode messages.
+ * The types that describe AWS service models as data. The generated files in `base/aws/shapes/` contain such
+ * shapes, and `server/platform/api/` uses them to decode, validate and encode messages.
  */
 export type Shape =
   | StringShape
@@ -47,7 +47,9 @@ export interface StructureShape {
   /** In the model's order, which is the order of validation errors. */
   readonly members: Readonly<Record<string, Shape>>;
   readonly required: readonly string[];
-  /** The members that have other names in EC2's requests. In its responses, every name begins in lower case. */
+  /**
+   * The members that have other names in EC2's requests. In its responses, every name begins in lower case.
+   */
   readonly wireNames?: Readonly<Record<string, string>>;
   readonly sensitive?: boolean;
 }

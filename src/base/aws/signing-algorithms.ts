@@ -1,4 +1,7 @@
-/** The messages that each signing algorithm accepts (KMS API reference, "Sign", MessageType and SigningAlgorithm). */
+/**
+ * The messages that each signing algorithm accepts (KMS API reference, "Sign", MessageType and
+ * SigningAlgorithm).
+ */
 import type { MessageType, SigningAlgorithmSpec } from './shapes/kms.ts';
 
 /** The size in bytes that a message must have, keyed by message type. An absent type is not accepted. */
@@ -24,7 +27,10 @@ const messageSizes: Readonly<Record<SigningAlgorithmSpec, MessageSizes>> = {
   SM2DSA: sha256,
 };
 
-/** Returns the required message size in bytes, or undefined if the algorithm does not accept this message type. */
+/**
+ * Returns the required message size in bytes, or undefined if the algorithm does not accept this message
+ * type.
+ */
 export function messageSize(algorithm: string, type: string): number | 'any' | undefined {
   const types = Object.hasOwn(messageSizes, algorithm) ? messageSizes[algorithm as SigningAlgorithmSpec] : {};
   return Object.hasOwn(types, type) ? types[type as MessageType] : undefined;

@@ -16,7 +16,10 @@ const faults = {
   tooMany: (tags) => tags.length > MAX_TAGS,
 } satisfies Record<string, (tags: readonly TagPair[]) => boolean>;
 
-/** Returns a function that throws the error of the first listed fault that its tags have, and otherwise returns them. */
+/**
+ * Returns a function that throws the error of the first listed fault that its tags have, and otherwise
+ * returns them.
+ */
 export const tagValidator =
   <Tag>(pairOf: (tag: Tag) => TagPair, refusals: readonly (readonly [keyof typeof faults, () => Error])[]) =>
   (tags: readonly Tag[]): readonly Tag[] => {
@@ -25,7 +28,9 @@ export const tagValidator =
     return tags;
   };
 
-/** Returns a function that adds or overwrites tags, keeping their order. It throws `tooMany` above MAX_TAGS. */
+/**
+ * Returns a function that adds or overwrites tags, keeping their order. It throws `tooMany` above MAX_TAGS.
+ */
 export const tagMerger =
   <Tag>(keyOf: (tag: Tag) => string, tooMany: () => Error) =>
   (present: readonly Tag[], added: readonly Tag[]): readonly Tag[] => {

@@ -26,7 +26,9 @@ export async function encryptStreamToRecipient(
   return (await encrypterFor(recipient)).encrypt(plaintext);
 }
 
-/** Whether the text is a usable recipient (`age1...`). A trial encryption also detects points of low order. */
+/**
+ * Whether the text is a usable recipient (`age1...`). A trial encryption also detects points of low order.
+ */
 export async function isAgeRecipient(text: string): Promise<boolean> {
   await library();
   return encryptToRecipient(text, '').then(

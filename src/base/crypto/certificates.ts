@@ -1,5 +1,6 @@
 /**
- * Builds X.509 certificates with an ASN.1 library, and signs them with ECDSA P-256 and SHA-256 (RFC 5758, section 3.2).
+ * Builds X.509 certificates with an ASN.1 library, and signs them with ECDSA P-256 and SHA-256 (RFC 5758,
+ * section 3.2).
  */
 import { type KeyObject, randomBytes, sign } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';

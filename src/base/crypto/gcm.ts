@@ -1,4 +1,7 @@
-/** AES-256-GCM with 128-bit tags (SP 800-38D), and GMAC. Every format here stores the ciphertext followed by the tag. */
+/**
+ * AES-256-GCM with 128-bit tags (SP 800-38D), and GMAC. Every format here stores the ciphertext followed by
+ * the tag.
+ */
 import { type CipherGCM, type CipherKey, createCipheriv, createDecipheriv } from 'node:crypto';
 import { takeRandom } from './random-pool.ts';
 
@@ -40,8 +43,8 @@ export function gcmSeal(
 }
 
 /**
- * Decrypts a ciphertext that is followed by its tag. Returns undefined if the tag is wrong: the plaintext of an altered
- * message never leaves this function.
+ * Decrypts a ciphertext that is followed by its tag. Returns undefined if the tag is wrong: the plaintext of
+ * an altered message never leaves this function.
  */
 export function gcmOpen(
   key: CipherKey,
@@ -67,8 +70,9 @@ export function gcmOpen(
 const GMAC_KEY_SIZE = 16;
 
 /**
- * A checksum of stored bytes that their store cannot forge, because it never sees the random key. It is about as fast as
- * a CRC. The text is the base64 of the key and the tag (docs/internals/formats/stored-object.md, "Checksum").
+ * A checksum of stored bytes that their store cannot forge, because it never sees the random key. It is about
+ * as fast as a CRC. The text is the base64 of the key and the tag (docs/internals/formats/stored-object.md,
+ * "Checksum").
  */
 export class Gmac {
   readonly #key: Buffer;

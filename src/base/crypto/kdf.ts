@@ -50,8 +50,8 @@ export interface Label {
 }
 
 /**
- * Precomputes the HMAC input for a label, so that a derivation only fills in the context. `blocks` is the number of
- * 32-byte blocks to derive.
+ * Precomputes the HMAC input for a label, so that a derivation only fills in the context. `blocks` is the
+ * number of 32-byte blocks to derive.
  */
 export function kdfLabel(label: KdfLabel, contextSize: number, blocks = 1): Label {
   const contextAt = NUMBER_SIZE + label.length + 1;
@@ -62,7 +62,9 @@ export function kdfLabel(label: KdfLabel, contextSize: number, blocks = 1): Labe
   return { contextSize, contextAt, input };
 }
 
-/** Derives 32 bytes, which the caller erases. Throws RangeError if the context size does not match the label. */
+/**
+ * Derives 32 bytes, which the caller erases. Throws RangeError if the context size does not match the label.
+ */
 export function derive(key: KeyObject, label: Label, context: Uint8Array): Buffer {
   if (context.length !== label.contextSize) throw new RangeError('the KDF context has the wrong size');
   label.input.set(context, label.contextAt);

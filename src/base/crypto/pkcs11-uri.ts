@@ -13,7 +13,10 @@ export interface KeyUri {
 
 const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters', 'x-generates-iv'];
 
-/** Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is unknown: settings are not secret. */
+/**
+ * Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is unknown: settings are not
+ * secret.
+ */
 export function parseKeyUri(uri: string): KeyUri | undefined {
   if (!uri.startsWith('pkcs11:')) return undefined;
   const found = new Map<string, string>();

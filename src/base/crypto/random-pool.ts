@@ -1,4 +1,6 @@
-/** Generates random bytes in batches, because a call of the generator takes several times as long as a hash. */
+/**
+ * Generates random bytes in batches, because a call of the generator takes several times as long as a hash.
+ */
 import { randomFillSync } from 'node:crypto';
 
 const POOL_SIZE = 8192;

@@ -1,4 +1,6 @@
-/** Verifies the output of `ssh-keygen -Y sign` for Ed25519 keys: OpenSSH's PROTOCOL.sshsig and PROTOCOL.u2f. */
+/**
+ * Verifies the output of `ssh-keygen -Y sign` for Ed25519 keys: OpenSSH's PROTOCOL.sshsig and PROTOCOL.u2f.
+ */
 
 import { createPublicKey, hash, verify } from 'node:crypto';
 
@@ -78,8 +80,8 @@ export const sshFingerprint = (text: string): string =>
   `SHA256:${hash('sha256', Buffer.from(text.split(' ')[1] ?? '', 'base64'), 'base64').slice(0, -1)}`;
 
 /**
- * Returns the `text` of the key that signed the message in this namespace, or undefined if the signature is invalid.
- * The caller MUST check whose key it is.
+ * Returns the `text` of the key that signed the message in this namespace, or undefined if the signature is
+ * invalid. The caller MUST check whose key it is.
  */
 export const findSshSigner = (armored: string, namespace: string, message: string): string | undefined =>
   unlessMalformed(() => {

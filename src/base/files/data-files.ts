@@ -1,4 +1,7 @@
-/** Paths in a data folder (docs/internals/formats/store.md). For the files of HSMs, see keys/hsm-host/files.ts. */
+/**
+ * Paths in a data folder (docs/internals/formats/store.md). For the files of HSMs, see
+ * keys/hsm-host/files.ts.
+ */
 import { join } from 'node:path';
 
 export const JOURNAL_FOLDER = 'journal';
@@ -8,7 +11,10 @@ export const TILES_FOLDER = 'tiles';
 export const storePath = (data: string): string => join(data, 'lockholm.db');
 /** It exists while a node on PostgreSQL runs. Commands present its content to read the journal. */
 export const journalTokenPath = (data: string): string => join(data, 'journal-token');
-/** On a host of HSMs or volumes, the last commit that its nodes have seen (docs/internals/formats/hsm-host.md). */
+/**
+ * On a host of HSMs or volumes, the last commit that its nodes have seen
+ * (docs/internals/formats/hsm-host.md).
+ */
 export const lastCommitPath = (data: string): string => join(data, 'last-commit');
 export const journalPath = (data: string): string => join(data, JOURNAL_FOLDER);
 /** The files of stored objects (docs/internals/formats/stored-object.md). */

@@ -1,6 +1,6 @@
 /**
- * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder as
- * Lockholm's (docs/internals/formats/store.md).
+ * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder
+ * as Lockholm's (docs/internals/formats/store.md).
  */
 import { constants, existsSync } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';
@@ -9,9 +9,9 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file
 import { findFilesOpenToOthers } from './private-files.ts';
 
 /**
- * `locked`: another server uses the folder. `permissions`: the folder or a file in it belongs to another user, is open
- * to others, or cannot be written. `foreign`: the folder has files, but no VERSION of Lockholm. `newer-format`: a newer
- * Lockholm wrote it. `path`: its path is too long. `full`: its disk is full.
+ * `locked`: another server uses the folder. `permissions`: the folder or a file in it belongs to another
+ * user, is open to others, or cannot be written. `foreign`: the folder has files, but no VERSION of Lockholm.
+ * `newer-format`: a newer Lockholm wrote it. `path`: its path is too long. `full`: its disk is full.
  */
 export type DataFolderErrorCode = 'locked' | 'permissions' | 'foreign' | 'newer-format' | 'path' | 'full';
 
@@ -42,7 +42,10 @@ const FORMAT = 1;
  * (MAX_PATHNAME in its os_unix.c), and the longest name of its files is `front-lock.db-journal`.
  */
 const MAX_PATH = 512 - '/front-lock.db-journal'.length;
-/** Files that do not make a folder non-empty: leftovers of an interrupted start, and a mount point's lost+found. */
+/**
+ * Files that do not make a folder non-empty: leftovers of an interrupted start, and a mount point's
+ * lost+found.
+ */
 const IGNORED_FILES = /^(?:VERSION\.\d+\.new|lost\+found)$/;
 
 /** Whether a start has marked the folder as Lockholm's. */
@@ -93,8 +96,8 @@ async function createIfAbsent(path: string): Promise<void> {
 }
 
 /**
- * Like `mkdir -p`, but returns false if the folder existed. Node's recursive `mkdir` never finishes on a file system
- * that refuses new folders, such as /proc.
+ * Like `mkdir -p`, but returns false if the folder existed. Node's recursive `mkdir` never finishes on a file
+ * system that refuses new folders, such as /proc.
  */
 async function makeFolders(path: string): Promise<boolean> {
   try {

@@ -1,6 +1,6 @@
 /**
- * Locks a data folder for one server. The lock is released when its process ends, after `kill -9` too. The supervisor
- * and the front have one each, because a front can outlive its supervisor for a moment.
+ * Locks a data folder for one server. The lock is released when its process ends, after `kill -9` too. The
+ * supervisor and the front have one each, because a front can outlive its supervisor for a moment.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,8 +14,8 @@ export type LockName = 'lock' | 'front-lock' | 'drill-lock';
 const RETRY_MS = 20;
 
 /**
- * Acquires the lock, and resolves with a function that releases it. If the lock is still held after `waitMs`, rejects
- * with DataFolderError `locked`, which names the folder and the holder's process id.
+ * Acquires the lock, and resolves with a function that releases it. If the lock is still held after `waitMs`,
+ * rejects with DataFolderError `locked`, which names the folder and the holder's process id.
  */
 export async function lockDataFolder(folder: string, name: LockName, waitMs = 0): Promise<() => void> {
   const path = join(folder, `${name}.db`);
@@ -35,7 +35,9 @@ export async function lockDataFolder(folder: string, name: LockName, waitMs = 0)
   }
 }
 
-/** SQLite's `errcode` 26 (NOTADB) means that another program has overwritten the file. The file holds no data. */
+/**
+ * SQLite's `errcode` 26 (NOTADB) means that another program has overwritten the file. The file holds no data.
+ */
 function hold(path: string): (() => void) | undefined {
   try {
     return lockFile(path);

@@ -33,7 +33,9 @@ export interface FreeSpace {
 
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
-/** Measures a disk. Numbers are infinite where the system does not report them, or creates inodes on demand. */
+/**
+ * Measures a disk. Numbers are infinite where the system does not report them, or creates inodes on demand.
+ */
 export function freeSpace(folder: string): FreeSpace {
   try {
     const { bavail, blocks, bsize, files, ffree } = statfsSync(folder);
@@ -43,7 +45,10 @@ export function freeSpace(folder: string): FreeSpace {
   }
 }
 
-/** One of several accounts may hold this many times the space that is still free, unless it has a limit of its own. */
+/**
+ * One of several accounts may hold this many times the space that is still free, unless it has a limit of its
+ * own.
+ */
 export const SHARE_RATIO = 8;
 
 const RESERVED_FILES = 256;
@@ -60,9 +65,10 @@ export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSp
 }
 
 /**
- * Returns the bytes that tenants' rows may take. They may use a quarter of the reserve, so that accounts can still create
- * keys when content has filled the disk. The rest is for events, and for the calls that revoke and delete. `reusable`
- * is the unused space inside the database. It may be an estimate, so it counts only while half of the reserve is left.
+ * Returns the bytes that tenants' rows may take. They may use a quarter of the reserve, so that accounts can
+ * still create keys when content has filled the disk. The rest is for events, and for the calls that revoke
+ * and delete. `reusable` is the unused space inside the database. It may be an estimate, so it counts only
+ * while half of the reserve is left.
  */
 export function spaceForRows(free: FreeSpace, reusable: number): number {
   return Math.max(0, free.bytes - (reserveOf(free.total) * 3) / 4 + (isReserveLow(free) ? 0 : reusable));
@@ -71,7 +77,10 @@ export function spaceForRows(free: FreeSpace, reusable: number): number {
 /** This is enough for a start, and for the calls that then use keys and delete. */
 const START_RESERVE = 4 * MIB;
 
-/** Sets space aside in a file, if the disk can spare it. Other programs can fill the reserve that is only kept free. */
+/**
+ * Sets space aside in a file, if the disk can spare it. Other programs can fill the reserve that is only kept
+ * free.
+ */
 export function keepStartReserve(data: string): void {
   const path = startReservePath(data);
   if (statSync(path, { throwIfNoEntry: false })?.size === START_RESERVE) return;
@@ -86,7 +95,9 @@ export function releaseStartReserve(data: string): void {
 
 /** The free space required for a new data folder: several times its initial size. */
 const NEW_FOLDER = 8 * MIB;
-/** The files that a first start creates before it needs more space: the marker, the lock and a temporary seal. */
+/**
+ * The files that a first start creates before it needs more space: the marker, the lock and a temporary seal.
+ */
 const FIRST_FILES = /^(?:VERSION(?:\.\d+\.new)?|lock\.(?:db|db-journal|pid)|seal\.\d+\.new)$/;
 
 /**
@@ -155,7 +166,10 @@ export interface Disk {
   fits(folder: string, bytes: number): Promise<boolean>;
 }
 
-/** Polls for full disks. A disk counts as full until `reserveBytes` can be written, so that the state does not flap. */
+/**
+ * Polls for full disks. A disk counts as full until `reserveBytes` can be written, so that the state does not
+ * flap.
+ */
 export class DiskSpaceMonitor {
   readonly #folders: readonly MonitoredFolder[];
   readonly #options: Required<Omit<MonitorOptions, 'everyMs'>>;
@@ -226,7 +240,9 @@ const realDisk: Disk = {
   },
 };
 
-/** 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4): odd, so that its multiples do not repeat. */
+/**
+ * 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4): odd, so that its multiples do not repeat.
+ */
 const SPREAD = 0x9e3779b1;
 
 /** Zeros take no space on a file system that compresses or leaves holes; words that do not repeat do. */

@@ -1,4 +1,7 @@
-/** Finds the disks behind a path. Device numbers are not enough: two partitions or volumes of one disk are lost together. */
+/**
+ * Finds the disks behind a path. Device numbers are not enough: two partitions or volumes of one disk are
+ * lost together.
+ */
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 

@@ -25,8 +25,9 @@ export function syncFolderNow(path: string): void {
 }
 
 /**
- * Throws if the file at `path` is not the one that was opened. It was then removed or replaced, and what is written to
- * it is lost when it is closed. The check is synchronous because it takes less time than a call to another thread.
+ * Throws if the file at `path` is not the one that was opened. It was then removed or replaced, and what is
+ * written to it is lost when it is closed. The check is synchronous because it takes less time than a call to
+ * another thread.
  */
 export function checkNotReplaced(path: string, opened: FileHandle): void {
   const named = statSync(path, { bigint: true, throwIfNoEntry: false });
@@ -46,13 +47,14 @@ export async function syncFile(path: string): Promise<void> {
 }
 
 /**
- * The flag that makes each write return once it is durable, or 0 where the system has none. It saves a second call to
- * the thread pool.
+ * The flag that makes each write return once it is durable, or 0 where the system has none. It saves a second
+ * call to the thread pool.
  */
 export const syncsOnWrite = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
 /**
- * Writes all bytes, or rejects. On an almost full disk, a single write stores only a part of them and reports no error.
+ * Writes all bytes, or rejects. On an almost full disk, a single write stores only a part of them and reports
+ * no error.
  */
 export async function writeWhole(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   for (let at = 0; at < bytes.length; ) {
@@ -69,8 +71,8 @@ export async function writeDurably(file: FileHandle, bytes: Buffer, position: nu
 }
 
 /**
- * Atomically creates or replaces `path`: a reader sees either the old or the new content. `mode` is applied regardless
- * of the umask. If writing fails, the old content is intact and the temporary file is removed.
+ * Atomically creates or replaces `path`: a reader sees either the old or the new content. `mode` is applied
+ * regardless of the umask. If writing fails, the old content is intact and the temporary file is removed.
  */
 export const replaceFileDurably = (path: string, bytes: Uint8Array | string, mode: number): Promise<void> =>
   placeFile(path, bytes, mode, rename);
@@ -109,6 +111,9 @@ async function placeFile(
   await syncFolder(dirname(path));
 }
 
-/** Returns the text of a file, or undefined if there is no such file. Rejects with any other error of the system. */
+/**
+ * Returns the text of a file, or undefined if there is no such file. Rejects with any other error of the
+ * system.
+ */
 export const readFileIfExists = (path: string): Promise<string | undefined> =>
   readFile(path, 'utf8').catch(ignoreMissing);

@@ -1,7 +1,7 @@
 /**
- * A lock that ends with its process, however that ends: an exclusive transaction on an empty SQLite file. POSIX drops a
- * process's locks on a file when the process closes any descriptor of it (fcntl(2)), so the process MUST open the file
- * through SQLite alone.
+ * A lock that ends with its process, however that ends: an exclusive transaction on an empty SQLite file.
+ * POSIX drops a process's locks on a file when the process closes any descriptor of it (fcntl(2)), so the
+ * process MUST open the file through SQLite alone.
  */
 import { closeSync, openSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
@@ -11,7 +11,8 @@ const BUSY = 5;
 const held = new Set<DatabaseSync>();
 
 /**
- * Returns a function that releases the lock, or undefined if the file is locked already, by this process or another.
+ * Returns a function that releases the lock, or undefined if the file is locked already, by this process or
+ * another.
  */
 export function lockFile(path: string): (() => void) | undefined {
   createIfAbsent(path);

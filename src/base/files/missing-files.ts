@@ -1,4 +1,7 @@
-/** Helpers for folders that change while they are read: any name from a listing may be gone by the time it is used. */
+/**
+ * Helpers for folders that change while they are read: any name from a listing may be gone by the time it is
+ * used.
+ */
 import { readdir } from 'node:fs/promises';
 
 /** Whether a system call failed because a file or folder does not exist. */

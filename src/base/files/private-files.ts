@@ -1,6 +1,6 @@
 /**
- * Finds files in a data folder that other users can access. The folder's mode is not enough protection, because a
- * single `chmod` would expose them.
+ * Finds files in a data folder that other users can access. The folder's mode is not enough protection,
+ * because a single `chmod` would expose them.
  */
 
 import { lstat, readdir } from 'node:fs/promises';
@@ -8,11 +8,17 @@ import { join } from 'node:path';
 import { ignoreMissing } from './missing-files.ts';
 
 const OTHERS = 0o077;
-/** Names of the files that Lockholm creates. The seal is checked where it is read, because it may be elsewhere. */
+/**
+ * Names of the files that Lockholm creates. The seal is checked where it is read, because it may be
+ * elsewhere.
+ */
 const OURS =
   /^(?:VERSION|lockholm\.db.*|journal|objects|hsm(?:-marks|-backups)?|node|credentials.*|config|operator\.json|restore\.json|(?:front-)?lock\.(?:db|pid).*)$/;
 
-/** Returns the relative paths of files with group or other permissions. Symbolic links have no mode and are skipped. */
+/**
+ * Returns the relative paths of files with group or other permissions. Symbolic links have no mode and are
+ * skipped.
+ */
 export async function findFilesOpenToOthers(data: string): Promise<readonly string[]> {
   const names = (await readdir(data)).filter((name) => OURS.test(name));
   const inJournal = names.includes('journal') ? await namesIn(join(data, 'journal')) : [];

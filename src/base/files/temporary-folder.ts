@@ -1,14 +1,20 @@
-/** Chooses the folder for temporary files and sockets. Nothing else in the program may ask for the system's. */
+/**
+ * Chooses the folder for temporary files and sockets. Nothing else in the program may ask for the system's.
+ */
 import { accessSync, constants, statSync } from 'node:fs';
 
-/** A container with a read-only root has no writable /tmp, but every container engine mounts this folder writable. */
+/**
+ * A container with a read-only root has no writable /tmp, but every container engine mounts this folder
+ * writable.
+ */
 export const SHARED_MEMORY = '/dev/shm';
 /** sizeof(sun_path) - 1 on Linux and macOS. */
 export const MAX_SOCKET_PATH = process.platform === 'darwin' ? 103 : 107;
 
 /**
- * Returns the folder that TMPDIR names, or else the first writable one of /tmp and /dev/shm. TMPDIR is ignored if a
- * socket at the relative path `socket` would be too long in it. Throws an error that names the folder to correct.
+ * Returns the folder that TMPDIR names, or else the first writable one of /tmp and /dev/shm. TMPDIR is
+ * ignored if a socket at the relative path `socket` would be too long in it. Throws an error that names the
+ * folder to correct.
  */
 export function findTemporaryFolder(socket = ''): string {
   const { TMPDIR } = process.env;

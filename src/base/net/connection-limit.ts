@@ -1,6 +1,7 @@
 /**
- * Limits how many connections are open, so that idle or hostile clients cannot shut out the others. A new connection
- * displaces the oldest one that has not authenticated; an authenticated connection is never displaced.
+ * Limits how many connections are open, so that idle or hostile clients cannot shut out the others. A new
+ * connection displaces the oldest one that has not authenticated; an authenticated connection is never
+ * displaced.
  */
 import { isIPv6 } from 'node:net';
 
@@ -47,9 +48,9 @@ export class ConnectionLimit<Connection extends Closable> {
   }
 
   /**
-   * Counts a new connection, and destroys another one if there are too many. Returns false, and destroys the new one,
-   * if only authenticated connections are left. `source` is undefined for a proxy, whose clients share its address. The
-   * caller MUST call `remove` when a connection closes.
+   * Counts a new connection, and destroys another one if there are too many. Returns false, and destroys the
+   * new one, if only authenticated connections are left. `source` is undefined for a proxy, whose clients
+   * share its address. The caller MUST call `remove` when a connection closes.
    */
   add(connection: Connection, source: string | undefined): boolean {
     const { total, unauthenticated, perSource, unauthenticatedPerSource = perSource } = this.#limits;
@@ -71,7 +72,10 @@ export class ConnectionLimit<Connection extends Closable> {
     return true;
   }
 
-  /** Marks a connection as authenticated, which protects it from eviction, unless its party has too many of those. */
+  /**
+   * Marks a connection as authenticated, which protects it from eviction, unless its party has too many of
+   * those.
+   */
   authenticate(connection: Connection, party = ''): void {
     if (!this.#unauthenticated.has(connection)) return;
     const count = this.#counts.get(party) ?? 0;
@@ -123,9 +127,9 @@ const GROUPS = 8;
 const NETWORK_GROUPS = 4;
 
 /**
- * Maps an address to the source that it is counted under. An IPv4 address is its own source. An IPv6 address counts as
- * its /64 network, because one client usually controls all of it (RFC 6177). Likewise 127.0.0.0/8 is one source,
- * because a local program can use any address in it.
+ * Maps an address to the source that it is counted under. An IPv4 address is its own source. An IPv6 address
+ * counts as its /64 network, because one client usually controls all of it (RFC 6177). Likewise 127.0.0.0/8
+ * is one source, because a local program can use any address in it.
  */
 export function sourceOf(address: string): string {
   if (address.startsWith('127.')) return '127.0.0.0/8';

@@ -1,4 +1,7 @@
-/** Reads the head of an HTTP request from the raw header lines, because Node's header object joins or drops some. */
+/**
+ * Reads the head of an HTTP request from the raw header lines, because Node's header object joins or drops
+ * some.
+ */
 import { MIB, memoize } from '../lru-cache.ts';
 
 /** Caches the lower-case form of header names, since clients repeat the same few dozen. */

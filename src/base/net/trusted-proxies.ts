@@ -1,4 +1,6 @@
-/** Reads the client's address and TLS version from the headers of trusted proxies (setting `trusted-proxies`). */
+/**
+ * Reads the client's address and TLS version from the headers of trusted proxies (setting `trusted-proxies`).
+ */
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import type { HttpHead } from './http-head.ts';
 
@@ -32,7 +34,8 @@ export interface Client {
 type IsProxy = (address: string) => boolean;
 
 /**
- * Returns a function that identifies a request's client. Forwarding headers count only if the peer is a trusted proxy.
+ * Returns a function that identifies a request's client. Forwarding headers count only if the peer is a
+ * trusted proxy.
  */
 export const clientOf =
   (isProxy: IsProxy) =>
@@ -42,13 +45,14 @@ export const clientOf =
   });
 
 /**
- * Used if a proxy forwards no valid address. Policies that require an address then refuse the request, whereas the
- * proxy's own address might have satisfied them.
+ * Used if a proxy forwards no valid address. Policies that require an address then refuse the request,
+ * whereas the proxy's own address might have satisfied them.
  */
 const UNKNOWN_ADDRESS = 'unknown';
 
 /**
- * Each proxy appends its client's address. Use the last one that is not a trusted proxy: earlier ones may be forged.
+ * Each proxy appends its client's address. Use the last one that is not a trusted proxy: earlier ones may be
+ * forged.
  */
 function addressOf(head: HttpHead, isProxy: IsProxy): string {
   const stated = head.all('x-forwarded-for');
@@ -74,7 +78,10 @@ const listOf = (lines: readonly string[]): string[] =>
 const withoutPort = (address: string): string =>
   /^\[(.+)\](?::[0-9]+)?$/.exec(address)?.[1] ?? /^([0-9.]+):[0-9]+$/.exec(address)?.[1] ?? address;
 
-/** AWS's Application Load Balancers send this header (user guide, "HTTP headers and Application Load Balancers"). */
+/**
+ * AWS's Application Load Balancers send this header (user guide, "HTTP headers and Application Load
+ * Balancers").
+ */
 const VERSION = 'x-amzn-tls-version';
 /** Lower than any real version, so that policies that deny old versions also deny an unknown one. */
 const UNKNOWN_VERSION = '0';

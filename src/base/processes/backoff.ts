@@ -3,7 +3,8 @@ import { exponentialBackoff } from '../scheduling/retry.ts';
 /** How long to wait before a child process is restarted. */
 export interface BackoffOptions {
   /**
-   * The pause before the second quick restart in a row. Each further one doubles it. The first restart is immediate.
+   * The pause before the second quick restart in a row. Each further one doubles it. The first restart is
+   * immediate.
    */
   readonly firstMs: number;
   readonly capMs: number;

@@ -12,7 +12,10 @@ type Answer = readonly [id: number, value?: unknown, failure?: string, code?: un
 
 /** A process that has work and is silent for this long is killed. */
 const HUNG_MS = 60_000;
-/** Loading the program counts as progress for this long. On a busy machine it takes seconds, although nothing hangs. */
+/**
+ * Loading the program counts as progress for this long. On a busy machine it takes seconds, although nothing
+ * hangs.
+ */
 const LOADING_MS = 20_000;
 
 /** Starts the process at the first call, and again after it has ended. */
@@ -24,7 +27,9 @@ export class CallProcess {
   /** It lies in the future while the program loads. */
   #progressedAt = 0;
 
-  /** `settings` is the first message to the process. Arguments would be visible to all users of the machine. */
+  /**
+   * `settings` is the first message to the process. Arguments would be visible to all users of the machine.
+   */
   constructor(program: string, settings: object) {
     this.#start = () => {
       const child = fork(program, [], {
@@ -50,7 +55,8 @@ export class CallProcess {
   async call(method: string, args: readonly unknown[]): Promise<unknown> {
     this.#child ??= this.#spawn();
     const child = this.#child;
-    // A process in an uninterruptible system call outlives its kill. Replacing it would pile up such processes.
+    // A process in an uninterruptible system call outlives its kill. Replacing it would pile up such
+    // processes.
     if (child.killed) throw new Error('it does not respond');
     if (this.#calls.size === 0) this.#busySince = performance.now();
     return this.#calls.start((id) => child.send([id, method, args] satisfies Question));

@@ -6,19 +6,27 @@ import { Backoff, type BackoffOptions } from './backoff.ts';
 
 export interface ChildPlan {
   readonly name: string;
-  /** Called for each start. If it throws at a restart, the error goes to `failed`, and there are no more restarts. */
+  /**
+   * Called for each start. If it throws at a restart, the error goes to `failed`, and there are no more
+   * restarts.
+   */
   spawn(): ChildProcess;
   failed(error: Error): void;
   message(message: unknown): void;
   /** The process has ended. Returns whether to restart it. */
   ended(code: number | null): boolean;
-  /** Whether the process was ever ready. While this is false, repeated exits go to `failed` and end the restarts. */
+  /**
+   * Whether the process was ever ready. While this is false, repeated exits go to `failed` and end the
+   * restarts.
+   */
   wasReady?(): boolean;
 }
 
 const MAX_FAILED_STARTS = 5;
 
-/** Runs a process and restarts it with backoff, until `stop` is called or the plan's `ended` returns false. */
+/**
+ * Runs a process and restarts it with backoff, until `stop` is called or the plan's `ended` returns false.
+ */
 export class Child {
   readonly #plan: ChildPlan;
   readonly #log: Log;
@@ -44,7 +52,8 @@ export class Child {
     const started = this.#plan.spawn();
     this.#process = started;
     started.on('message', (message) => this.#plan.message(message));
-    // A send to a child that just exited is reported here, before `exit`. A failed spawn emits no `exit` at all.
+    // A send to a child that just exited is reported here, before `exit`. A failed spawn emits no `exit` at
+    // all.
     started.on('error', (error) => {
       this.#log('child-error', { child: this.#plan.name, error: error.message });
       if (started.pid === undefined) this.#ended(null, null, performance.now() - began);

@@ -3,8 +3,8 @@ import { programFolder } from '../program-file.ts';
 import { quoteLinesForShell as quote } from '../text/printable.ts';
 
 /**
- * Nothing puts a clone's `lockholm` on the path. Returns the shell line after which it runs in any folder, for the server
- * on `data`. Returns undefined in an installation.
+ * Nothing puts a clone's `lockholm` on the path. Returns the shell line after which it runs in any folder,
+ * for the server on `data`. Returns undefined in an installation.
  */
 export const cloneExports = (data: string): string | undefined =>
   basename(programFolder) === 'src'

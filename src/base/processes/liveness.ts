@@ -1,7 +1,7 @@
 /**
- * Health checks of a child process over its IPC channel. An answer shows that its event loop is running. Timeouts count
- * timer intervals instead of clock time, so that suspending all processes together (Ctrl-Z, system sleep) does not look
- * like a hang.
+ * Health checks of a child process over its IPC channel. An answer shows that its event loop is running.
+ * Timeouts count timer intervals instead of clock time, so that suspending all processes together (Ctrl-Z,
+ * system sleep) does not look like a hang.
  */
 import { readFileSync } from 'node:fs';
 import { repeat } from '../scheduling/repeat.ts';
@@ -16,9 +16,9 @@ export interface LivenessTimes {
 }
 
 /**
- * One check every 5 s. An idle child is hung after 10 s without an answer, which is also when a client's call times
- * out. A child that uses the CPU gets two minutes, because generating a large key blocks its event loop. That is many
- * times what the slowest key takes on a slow machine, and still ends an infinite loop.
+ * One check every 5 s. An idle child is hung after 10 s without an answer, which is also when a client's call
+ * times out. A child that uses the CPU gets two minutes, because generating a large key blocks its event
+ * loop. That is many times what the slowest key takes on a slow machine, and still ends an infinite loop.
  */
 const defaultLiveness: LivenessTimes = { everyMs: 5_000, silentTurns: 2, busyTurns: 24 };
 
@@ -33,7 +33,9 @@ export interface LivenessParts {
   readonly used?: (pid: number) => number | undefined;
 }
 
-/** A process is busy if it uses this many clock ticks in one interval (sysconf(_SC_CLK_TCK): 100 a second). */
+/**
+ * A process is busy if it uses this many clock ticks in one interval (sysconf(_SC_CLK_TCK): 100 a second).
+ */
 const BUSY_TICKS = 5;
 
 /** Pings one child. If the child hangs, it calls `hung` once and stops until the next `watch`. */
@@ -123,7 +125,9 @@ export function killHung(
   return new Liveness({ ...asked, pid: () => child.pid, hung }, times);
 }
 
-/** Returns utime plus stime from /proc/PID/stat (proc(5)) in clock ticks, or undefined if they cannot be read. */
+/**
+ * Returns utime plus stime from /proc/PID/stat (proc(5)) in clock ticks, or undefined if they cannot be read.
+ */
 export function processorTime(pid: number): number | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');

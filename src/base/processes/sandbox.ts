@@ -1,7 +1,7 @@
 /**
- * The sandbox of engines and HSMs: Node's permission model ("Permissions" in its documentation). It allows only
- * reading their own source while it loads. `--no-experimental-sqlite` is necessary because `node:sqlite` opens any
- * path under `--permission`. Never allow workers: a worker can drop the restrictions.
+ * The sandbox of engines and HSMs: Node's permission model ("Permissions" in its documentation). It allows
+ * only reading their own source while it loads. `--no-experimental-sqlite` is necessary because `node:sqlite`
+ * opens any path under `--permission`. Never allow workers: a worker can drop the restrictions.
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -28,9 +28,9 @@ export function startSandboxed(
 }
 
 /**
- * Grants access to Node's compile cache when running from source, to avoid stripping types at every start. Anyone who
- * can write the cache that `npm run` configures can already write the source. An installed program is JavaScript, and
- * never gets a cache.
+ * Grants access to Node's compile cache when running from source, to avoid stripping types at every start.
+ * Anyone who can write the cache that `npm run` configures can already write the source. An installed program
+ * is JavaScript, and never gets a cache.
  */
 function compileCache(): { readonly flags: readonly string[]; readonly environment: NodeJS.ProcessEnv } {
   const { NODE_COMPILE_CACHE } = process.env;

@@ -1,6 +1,6 @@
 /**
- * Pairs of connected sockets, to be passed to child processes over IPC. They are connected through a Unix socket in a
- * private folder, which is removed afterwards.
+ * Pairs of connected sockets, to be passed to child processes over IPC. They are connected through a Unix
+ * socket in a private folder, which is removed afterwards.
  */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -22,7 +22,8 @@ export async function makePair(): Promise<readonly [Socket, Socket]> {
     const near = createConnection(path);
     near.pause();
     const [[far]] = await Promise.all([once(server, 'connection'), once(near, 'connect')]);
-    // node:child_process adds listeners to the server of each socket it sends. Detach the server to avoid that leak.
+    // node:child_process adds listeners to the server of each socket it sends. Detach the server to avoid
+    // that leak.
     return [near, Object.assign(far as Socket, { server: null })];
   } finally {
     server.close();

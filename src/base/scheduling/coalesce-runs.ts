@@ -1,9 +1,9 @@
 import { asParty, SERVER } from './party.ts';
 
 /**
- * Makes concurrent callers share runs of `work`, such as erasing deleted rows. A call during a run waits for the next
- * run, because the current one may have missed what the caller needs. A run does not wait for the turn of the
- * party that began it.
+ * Makes concurrent callers share runs of `work`, such as erasing deleted rows. A call during a run waits for
+ * the next run, because the current one may have missed what the caller needs. A run does not wait for the
+ * turn of the party that began it.
  */
 export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> {
   let running: Promise<void> = Promise.resolve();

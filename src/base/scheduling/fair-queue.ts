@@ -1,4 +1,7 @@
-/** Parties take turns wherever they wait for something that they share: docs/internals/decisions/taking-turns.md. */
+/**
+ * Parties take turns wherever they wait for something that they share:
+ * docs/internals/decisions/taking-turns.md.
+ */
 import type { MaybePromise } from './maybe-promise.ts';
 import { accountOfParty } from './party.ts';
 
@@ -37,13 +40,19 @@ export class RoundRobin<Item, Party = string> {
 }
 
 export interface PartyLimits {
-  /** The slots that the parties of one account may hold together. Set it if they can make their tasks last. Default: all. */
+  /**
+   * The slots that the parties of one account may hold together. Set it if they can make their tasks last.
+   * Default: all.
+   */
   readonly slots?: number;
   /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
   readonly open?: { readonly max: number; refusal(): Error };
 }
 
-/** Runs tasks in a limited number of slots. A free slot goes to the next party, however long the backlog of another. */
+/**
+ * Runs tasks in a limited number of slots. A free slot goes to the next party, however long the backlog of
+ * another.
+ */
 export class FairQueue {
   readonly #perParty: PartyLimits;
   readonly #waiting = new RoundRobin<() => void>();

@@ -1,6 +1,7 @@
 /**
- * Divides a budget of memory among parties. While it lasts, any party may use all of it. Once it is spent, only those
- * who hold more than an equal share are over it, so a party that hoards memory takes none from the others.
+ * Divides a budget of memory among parties. While it lasts, any party may use all of it. Once it is spent,
+ * only those who hold more than an equal share are over it, so a party that hoards memory takes none from the
+ * others.
  */
 export class MemoryShares {
   readonly #budget: number;

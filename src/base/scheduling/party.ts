@@ -1,7 +1,7 @@
 /**
- * Names the party that the running code works for, so that shared queues can let parties take turns. The asynchronous
- * context carries the name, from a call's authentication to the end of its answer. It only decides who waits for whom,
- * and MUST NOT be used to decide what is allowed.
+ * Names the party that the running code works for, so that shared queues can let parties take turns. The
+ * asynchronous context carries the name, from a call's authentication to the end of its answer. It only
+ * decides who waits for whom, and MUST NOT be used to decide what is allowed.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 

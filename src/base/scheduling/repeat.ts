@@ -10,8 +10,8 @@ export interface RepeatOptions {
 }
 
 /**
- * Calls `work` every `everyMs` milliseconds, even while an earlier call is still running. `work` MUST handle its own
- * errors. Returns a function that stops further calls, and does not wait for running ones.
+ * Calls `work` every `everyMs` milliseconds, even while an earlier call is still running. `work` MUST handle
+ * its own errors. Returns a function that stops further calls, and does not wait for running ones.
  */
 export function repeat(everyMs: number, work: () => unknown, options: RepeatOptions = {}): () => void {
   const timer = setInterval(work, everyMs);
@@ -21,9 +21,9 @@ export function repeat(everyMs: number, work: () => unknown, options: RepeatOpti
 }
 
 /**
- * Runs `work` now, and again `tickMs` milliseconds after each run has ended, so that runs never overlap. Resolves when
- * the signal has aborted and the last run has ended. A failure is reported once, until the work succeeds or fails in
- * another way.
+ * Runs `work` now, and again `tickMs` milliseconds after each run has ended, so that runs never overlap.
+ * Resolves when the signal has aborted and the last run has ended. A failure is reported once, until the work
+ * succeeds or fails in another way.
  */
 export async function repeatSerially(
   { tickMs, report }: { readonly tickMs: number; readonly report: (error: Error) => void },

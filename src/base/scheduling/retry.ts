@@ -6,7 +6,10 @@ export interface RetryPolicy {
   isTransient(error: unknown): boolean;
   /** The maximum number of attempts, the first included. Default: no limit. */
   readonly attempts?: number;
-  /** The pause in milliseconds after so many failures, which count from 1. Without one, the next attempt starts at once. */
+  /**
+   * The pause in milliseconds after so many failures, which count from 1. Without one, the next attempt
+   * starts at once.
+   */
   readonly pauseMs?: number | ((failures: number) => number | undefined);
   /** Lets the process exit during a pause. */
   readonly isBackground?: true;
@@ -14,7 +17,10 @@ export interface RetryPolicy {
   beforeRetry?(): unknown;
 }
 
-/** Resolves with the result of the first attempt that succeeds. Rejects with the last error if the policy allows no more. */
+/**
+ * Resolves with the result of the first attempt that succeeds. Rejects with the last error if the policy
+ * allows no more.
+ */
 export async function retry<T>(attempt: () => Promise<T>, policy: RetryPolicy): Promise<T> {
   for (let failures = 1; ; failures += 1) {
     try {
@@ -28,7 +34,10 @@ export async function retry<T>(attempt: () => Promise<T>, policy: RetryPolicy): 
   }
 }
 
-/** Returns the pause in milliseconds after so many failures: `firstMs` after one, and then twice as long each time, up to `maxMs`. */
+/**
+ * Returns the pause in milliseconds after so many failures: `firstMs` after one, and then twice as long each
+ * time, up to `maxMs`.
+ */
 export const exponentialBackoff =
   (firstMs: number, maxMs: number) =>
   (failures: number): number =>

@@ -1,6 +1,7 @@
 /**
- * Bounds work that is the product of two lists that tenants control (docs/internals/decisions/taking-turns.md#step-budgets). A step costs
- * about as much as comparing one character. Steps are counted instead of time, so a busy machine refuses nothing more.
+ * Bounds work that is the product of two lists that tenants control
+ * (docs/internals/decisions/taking-turns.md#step-budgets). A step costs about as much as comparing one
+ * character. Steps are counted instead of time, so a busy machine refuses nothing more.
  */
 import { ServiceError } from '../errors.ts';
 import { yieldIfDue, yieldNow } from './time-slice.ts';
@@ -12,7 +13,9 @@ const STEPS_PER_CALL = 100_000_000;
 /** The fixed cost of one item of a batch, such as building its result or its error. */
 const ITEM_STEPS = 4000;
 
-/** Refuses the whole call. It is not AccessDeniedException, which some operations catch and continue after. */
+/**
+ * Refuses the whole call. It is not AccessDeniedException, which some operations catch and continue after.
+ */
 export class BudgetExceeded extends ServiceError {
   constructor() {
     super(
@@ -39,8 +42,8 @@ export class StepBudget {
   }
 
   /**
-   * Await this before each item of a batch. It yields to the event loop when a quarter of the turn's steps are spent,
-   * so each item has at least three quarters. Rejects with BudgetExceeded.
+   * Await this before each item of a batch. It yields to the event loop when a quarter of the turn's steps
+   * are spent, so each item has at least three quarters. Rejects with BudgetExceeded.
    */
   async nextItem(): Promise<void> {
     this.spend(ITEM_STEPS);

@@ -4,7 +4,9 @@
 export interface Term {
   /** Aborts when the term ends, or when the work is stopped. */
   readonly signal: AbortSignal;
-  /** Runs `work` in this term. Only work that an outside event starts, such as a call or a listener, needs it. */
+  /**
+   * Runs `work` in this term. Only work that an outside event starts, such as a call or a listener, needs it.
+   */
   run<T>(work: () => T): T;
   /** Rejects with StoreError if another node leads. Await it just before an effect outside the database. */
   confirm(): Promise<void>;

@@ -1,21 +1,26 @@
 /**
  * Shares the event loop among parties (docs/internals/decisions/taking-turns.md).
  *
- * Awaiting a cached row does not yield. So without this, 256 calls of 30 ms each that arrive together would all run in
- * one turn of the loop, and another account's call would wait eight seconds, at each of its own turns.
+ * Awaiting a cached row does not yield. So without this, 256 calls of 30 ms each that arrive together would
+ * all run in one turn of the loop, and another account's call would wait eight seconds, at each of its own
+ * turns.
  *
- * Work asks before each step whether it may continue. Normally it may, and does not even get a promise. Once the present
- * turn has lasted too long, it waits in the lane of its party, and so does all later work of that lane. From then on,
- * each turn of the loop has one slice, in which the lanes resume one step each in turn. A step that was long makes its
- * lane rest as long again, if other parties are making calls. A call needs several turns, and these fit into the rest.
+ * Work asks before each step whether it may continue. Normally it may, and does not even get a promise. Once
+ * the present turn has lasted too long, it waits in the lane of its party, and so does all later work of that
+ * lane. From then on, each turn of the loop has one slice, in which the lanes resume one step each in turn. A
+ * step that was long makes its lane rest as long again, if other parties are making calls. A call needs
+ * several turns, and these fit into the rest.
  *
- * Each party has one lane for calls that begin and one for long work, so that its report does not delay its Encrypt.
+ * Each party has one lane for calls that begin and one for long work, so that its report does not delay its
+ * Encrypt.
  */
 import { RoundRobin } from './fair-queue.ts';
 import { currentParty, SERVER } from './party.ts';
 
 const SLICE_MS = 5;
-/** Calls begin unqueued until a turn has lasted this long, because cheap ones are fastest in large batches. */
+/**
+ * Calls begin unqueued until a turn has lasted this long, because cheap ones are fastest in large batches.
+ */
 const BATCH_MS = 20;
 const LONG_STEP_MS = 2;
 /** Lanes rest only if two different parties have worked within this time. */

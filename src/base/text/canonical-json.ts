@@ -1,17 +1,19 @@
 /**
- * Serialises a value as canonical JSON (RFC 8785): object keys sorted by UTF-16 code unit, no white space, strings and
- * numbers as JSON.stringify writes them. Undefined members are omitted. Throws TypeError for values that JSON cannot
- * represent (NaN, infinities, bigints, functions).
+ * Serialises a value as canonical JSON (RFC 8785): object keys sorted by UTF-16 code unit, no white space,
+ * strings and numbers as JSON.stringify writes them. Undefined members are omitted. Throws TypeError for
+ * values that JSON cannot represent (NaN, infinities, bigints, functions).
  *
- * Unlike RFC 8785, it escapes lone surrogates instead of refusing them, so that no request can prevent its own event
- * from being written to the journal.
+ * Unlike RFC 8785, it escapes lone surrogates instead of refusing them, so that no request can prevent its
+ * own event from being written to the journal.
  */
 export function canonicalJson(value: unknown): string {
   // Most values already have sorted keys, so the faster native serialiser can write them.
   return isSorted(value) ? JSON.stringify(value) : serialise(value);
 }
 
-/** Returns whether all keys are sorted, at any depth. Throws TypeError if it reaches a value that is not JSON. */
+/**
+ * Returns whether all keys are sorted, at any depth. Throws TypeError if it reaches a value that is not JSON.
+ */
 function isSorted(value: unknown): boolean {
   if (!isComposite(value)) return true;
   if (Array.isArray(value)) return value.every(isSorted);

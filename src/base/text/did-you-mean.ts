@@ -9,7 +9,10 @@ export function didYouMean(name: string, known: readonly string[]): string {
 /** Tenants choose the names on both sides, so one search compares at most this many pairs of characters. */
 const MAX_STEPS = 500_000;
 
-/** Returns up to `max` known names that are similar to `name`, closest first. The end of a long list is skipped. */
+/**
+ * Returns up to `max` known names that are similar to `name`, closest first. The end of a long list is
+ * skipped.
+ */
 export function nearest(name: string, known: readonly string[], max = 1): readonly string[] {
   const allowed = Math.max(2, Math.floor(name.length / 4));
   let steps = 0;

@@ -1,10 +1,12 @@
-/** Matches a JSON string or structural character. The closing quote is optional so that no match backtracks. */
+/**
+ * Matches a JSON string or structural character. The closing quote is optional so that no match backtracks.
+ */
 const TOKENS = /"(?:[^"\\]|\\.)*"?|[{}[\],:]/gs;
 
 /**
- * Returns the first key that occurs twice in one object of a JSON text. JSON.parse accepts duplicate keys, and parsers
- * differ in which of the two counts (RFC 8259, section 4), so a policy with one is ambiguous. The text MUST be valid
- * JSON.
+ * Returns the first key that occurs twice in one object of a JSON text. JSON.parse accepts duplicate keys,
+ * and parsers differ in which of the two counts (RFC 8259, section 4), so a policy with one is ambiguous. The
+ * text MUST be valid JSON.
  */
 export function findDuplicateKey(json: string): string | undefined {
   /** The keys of each open object; undefined for an array. */

@@ -1,12 +1,14 @@
 /** Escapes text for terminals. Clients choose much of it, and it must not contain control sequences. */
 
 /**
- * Matches control characters (C0, DEL, C1), format characters that hide, join or reverse text (bidi, zero width, tags),
- * line and paragraph separators, lone surrogates, and private-use and unassigned code points.
+ * Matches control characters (C0, DEL, C1), format characters that hide, join or reverse text (bidi, zero
+ * width, tags), line and paragraph separators, lone surrogates, and private-use and unassigned code points.
  */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{Co}\p{Cn}]/gu;
 
-/** Escapes unprintable characters, including line feeds, as `\uXXXX`. The escapes are valid in JSON strings. */
+/**
+ * Escapes unprintable characters, including line feeds, as `\uXXXX`. The escapes are valid in JSON strings.
+ */
 export const printable = (text: string): string => text.replace(UNPRINTABLE, escaped);
 
 /** Like `printable`, but keeps line feeds. */
@@ -15,12 +17,18 @@ export const printableLines = (text: string): string => text.split('\n').map(pri
 /** Matches blanks other than a single space, and characters that a terminal may not draw. */
 const BLANK = /(?<= ) |[^\S ]|[\p{Default_Ignorable_Code_Point}\u2800]/gu;
 
-/** Like `printable`, but also escapes the blanks with which text could fill a line and appear to begin the next one. */
+/**
+ * Like `printable`, but also escapes the blanks with which text could fill a line and appear to begin the
+ * next one.
+ */
 export const unpadded = (text: string): string => printable(text).replace(BLANK, escaped);
 
 type Replacer = (key: string, value: unknown) => unknown;
 
-/** Returns equivalent JSON that is safe to print. JSON.stringify leaves DEL, C1 and format characters unescaped. */
+/**
+ * Returns equivalent JSON that is safe to print. JSON.stringify leaves DEL, C1 and format characters
+ * unescaped.
+ */
 export const printableJson = (value: unknown, indent = 0, replacer?: Replacer): string =>
   printableLines(JSON.stringify(value, replacer, indent));
 
@@ -30,8 +38,8 @@ function escaped(character: string): string {
 }
 
 /**
- * Quotes a word for a POSIX shell, if it needs quoting. The result is printable (POSIX.1-2024, "Dollar-Single-Quotes").
- * Backslashes stay outside the quotes, because fish treats them as escapes inside.
+ * Quotes a word for a POSIX shell, if it needs quoting. The result is printable (POSIX.1-2024,
+ * "Dollar-Single-Quotes"). Backslashes stay outside the quotes, because fish treats them as escapes inside.
  */
 export const quoteForShell = (word: string): string =>
   /^[A-Za-z0-9_@%+=:,./-]+$/.test(word)

@@ -2,7 +2,9 @@
 import type { Static, TSchema } from 'typebox';
 import { Check, Errors } from 'typebox/value';
 
-/** The value does not fit the schema. The message names the member, such as `request.action must be string`. */
+/**
+ * The value does not fit the schema. The message names the member, such as `request.action must be string`.
+ */
 export class SchemaError extends Error {
   override readonly name = 'SchemaError';
 }

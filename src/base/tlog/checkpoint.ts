@@ -1,4 +1,7 @@
-/** The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See docs/internals/formats/log-tree.md. */
+/**
+ * The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See
+ * docs/internals/formats/log-tree.md.
+ */
 import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError, type TreeHead } from './merkle.ts';
 import { isSignedBy, type Note, parseNote, type VerifierKey, verifierKey, verifyNote } from './note.ts';
@@ -22,8 +25,8 @@ export function parseCheckpoint(text: string): Checkpoint {
 }
 
 /**
- * Verifies and parses a signed checkpoint. Throws TlogError. A server keeps its key when a new log begins, so the origin
- * may differ from the key's name.
+ * Verifies and parses a signed checkpoint. Throws TlogError. A server keeps its key when a new log begins, so
+ * the origin may differ from the key's name.
  */
 export function openCheckpoint(signed: string, key: VerifierKey): Checkpoint & { readonly note: Note } {
   const note = parseNote(signed);

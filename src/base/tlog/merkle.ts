@@ -1,11 +1,17 @@
-/** Merkle trees and their proofs: RFC 6962, section 2.1. Sizes can exceed 2^32, so nothing here uses bit operators. */
+/**
+ * Merkle trees and their proofs: RFC 6962, section 2.1. Sizes can exceed 2^32, so nothing here uses bit
+ * operators.
+ */
 import { hash } from 'node:crypto';
 import { CodedError } from '../errors.ts';
 
 export const HASH_SIZE = 32;
 export const EMPTY_ROOT: Buffer = hash('sha256', '', 'buffer');
 
-/** `malformed`: an input does not have its format. `mismatch`: it is well-formed, but contradicts a hash or a key. */
+/**
+ * `malformed`: an input does not have its format. `mismatch`: it is well-formed, but contradicts a hash or a
+ * key.
+ */
 export class TlogError extends CodedError<'malformed' | 'mismatch'> {
   override readonly name = 'TlogError';
 }
@@ -31,7 +37,8 @@ export function rootOf(hashes: Uint8Array): Buffer {
     let from = 0;
     let to = 0;
     for (; from + HASH_SIZE < end; from += 2 * HASH_SIZE, to += HASH_SIZE) {
-      // This runs once for each entry. Loops beat native copies of this size, and a string beats a new Buffer.
+      // This runs once for each entry. Loops beat native copies of this size, and a string beats a new
+      // Buffer.
       for (let i = 0; i < 2 * HASH_SIZE; i += 1) pair[1 + i] = level[from + i] ?? 0;
       const node = hash('sha256', pair, 'latin1');
       for (let i = 0; i < HASH_SIZE; i += 1) level[to + i] = node.charCodeAt(i);

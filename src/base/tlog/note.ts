@@ -83,7 +83,9 @@ export interface Cosignature {
   readonly line: string;
 }
 
-/** Returns a witness's cosignature, or undefined if the note has none. Throws TlogError if it is not valid. */
+/**
+ * Returns a witness's cosignature, or undefined if the note has none. Throws TlogError if it is not valid.
+ */
 export function findCosignature(note: Note, witness: VerifierKey): Cosignature | undefined {
   const bytes = signatureBy(note, witness);
   if (bytes === undefined) return undefined;

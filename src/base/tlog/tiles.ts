@@ -26,7 +26,10 @@ export interface Tile {
   readonly hashes: Buffer;
 }
 
-/** Returns the hashes of a tile, or undefined if it is missing. It may have grown since the tree's head was read. */
+/**
+ * Returns the hashes of a tile, or undefined if it is missing. It may have grown since the tree's head was
+ * read.
+ */
 export type ReadTile = (level: number, index: number) => Promise<Buffer | undefined>;
 
 const hashesAt = (size: number, level: number): number => Math.floor(size / TILE_WIDTH ** level);
@@ -36,7 +39,9 @@ const slice = (hashes: Buffer, at: number, count = 1): Buffer =>
 /** The hash of an empty leaf, which stands for an entry that was gone before the tree was built. */
 const BLANK_LEAF: Buffer = hash('sha256', Buffer.of(0), 'buffer');
 
-/** Returns a full tile over blank leaves. All nodes of one height are equal, so each height takes one hash. */
+/**
+ * Returns a full tile over blank leaves. All nodes of one height are equal, so each height takes one hash.
+ */
 export function blankTile(level: number): Buffer {
   let node = BLANK_LEAF;
   for (let height = 0; height < level * Math.log2(TILE_WIDTH); height++)
@@ -99,7 +104,10 @@ export class TreeEdge implements TreeHead {
   }
 }
 
-/** Reads a tree from tiles that are not trusted: each is checked against the root. All methods reject with TlogError. */
+/**
+ * Reads a tree from tiles that are not trusted: each is checked against the root. All methods reject with
+ * TlogError.
+ */
 export class TileTree implements TreeHead {
   readonly size: number;
   readonly root: Buffer;

@@ -64,7 +64,9 @@ export class Writer {
     this.#buffer.fill(0, at, this.#at);
     this.#at = at;
   }
-  /** Returns the current buffer, which begins with the written bytes, and continues at offset 0 of `memory`. */
+  /**
+   * Returns the current buffer, which begins with the written bytes, and continues at offset 0 of `memory`.
+   */
   exchange(memory: Buffer<ArrayBuffer>): Buffer<ArrayBuffer> {
     const written = this.#buffer;
     this.#buffer = memory;
@@ -149,7 +151,10 @@ export const u32: Field<number> = { write: (w, v) => w.u32(v), read: (r) => r.u3
 /** Up to 2^53 - 1. */
 export const u64: Field<number> = { write: (w, v) => w.u64(v), read: (r) => r.u64() };
 export const bytes: Field<Uint8Array> = { write: (w, v) => w.bytes(v), read: (r) => r.bytes() };
-/** Like `bytes`, but the engine erases the value after writing it. Use it for all confidential bytes in a reply. */
+/**
+ * Like `bytes`, but the engine erases the value after writing it. Use it for all confidential bytes in a
+ * reply.
+ */
 export const secret: Field<Uint8Array> = { ...bytes, erase: (v) => void v.fill(0) };
 export const text: Field<string> = { write: (w, v) => w.text(v), read: (r) => r.text() };
 export const flag: Field<boolean> = {

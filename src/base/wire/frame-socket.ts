@@ -1,6 +1,6 @@
 /**
- * Sends and receives frames on a socket. The frames of one event loop turn, or all replies to one received chunk, are
- * batched into one write. Frames added during a write form the next batch.
+ * Sends and receives frames on a socket. The frames of one event loop turn, or all replies to one received
+ * chunk, are batched into one write. Frames added during a write form the next batch.
  */
 import type { Socket } from 'node:net';
 import { Reader, WRITER_SIZE, Writer } from './codec.ts';
@@ -8,8 +8,8 @@ import { FrameParser, writeFrame } from './frames.ts';
 
 export interface FrameHandlers {
   /**
-   * Called for each frame. If it throws, the socket closes with that error. `body` stays valid after the call, unless
-   * `reuseBuffer` is set.
+   * Called for each frame. If it throws, the socket closes with that error. `body` stays valid after the
+   * call, unless `reuseBuffer` is set.
    */
   frame(id: number, code: number, body: Reader): void;
   /** Called once, when the socket closes. `reason` is undefined for an orderly close. */
@@ -17,13 +17,17 @@ export interface FrameHandlers {
 }
 
 export interface FrameSocketOptions {
-  /** Pauses reading while the other end does not read its replies. This backpressure bounds a server's memory. */
+  /**
+   * Pauses reading while the other end does not read its replies. This backpressure bounds a server's memory.
+   */
   readonly pauseWhenBlocked: boolean;
   /** Returns the largest length that the next frame may have. Default: MAX_FRAME. */
   readonly maxFrame?: () => number;
   /** Set if `frame` keeps no reference to a body after it returns, so that the buffer can be reused. */
   readonly reuseBuffer?: boolean;
-  /** Flushes a batch once it has this many frames, so that the other end can start. Default: no early flush. */
+  /**
+   * Flushes a batch once it has this many frames, so that the other end can start. Default: no early flush.
+   */
   readonly early?: number;
 }
 

@@ -1,5 +1,6 @@
 /**
- * The frame format of all socket pairs between Lockholm's processes (docs/internals/formats/engine-frames.md):
+ * The frame format of all socket pairs between Lockholm's processes
+ * (docs/internals/formats/engine-frames.md):
  *
  *   u32  length of what follows, 5 to 1 MiB
  *   u32  request id, repeated by the reply
@@ -14,8 +15,8 @@ const LENGTH_SIZE = 4;
 const MIN_FRAME = 5;
 
 /**
- * Appends one frame to the batch and returns its size in bytes. Throws if the body cannot be encoded, or RangeError if
- * the frame is too long; the batch is then unchanged.
+ * Appends one frame to the batch and returns its size in bytes. Throws if the body cannot be encoded, or
+ * RangeError if the frame is too long; the batch is then unchanged.
  */
 export function writeFrame(writer: Writer, id: number, code: number, body: (writer: Writer) => void): number {
   const start = writer.length;
@@ -48,8 +49,8 @@ export class FrameParser {
   #needed = 0;
 
   /**
-   * `max` returns the length limit for the next frame, at most MAX_FRAME. Set `reuseBuffer` if the sink keeps no
-   * reference to a frame: the reassembly buffer is then reused and overwritten.
+   * `max` returns the length limit for the next frame, at most MAX_FRAME. Set `reuseBuffer` if the sink keeps
+   * no reference to a frame: the reassembly buffer is then reused and overwritten.
    */
   constructor(sink: FrameSink, max: () => number = () => MAX_FRAME, reuseBuffer = false) {
     this.#sink = sink;
@@ -74,7 +75,8 @@ export class FrameParser {
 
   #join(): Buffer {
     if (this.#joined === undefined) return Buffer.concat(this.#held, this.#heldSize);
-    // The first piece may be in this same buffer. That is safe, because it is moved before anything overwrites it.
+    // The first piece may be in this same buffer. That is safe, because it is moved before anything
+    // overwrites it.
     const memory = this.#joined.length < this.#heldSize ? Buffer.allocUnsafe(this.#heldSize) : this.#joined;
     let at = 0;
     for (const piece of this.#held) {

@@ -21,9 +21,9 @@ const REPLY = 128;
 /** The link stops reading while this many incoming requests are unanswered. */
 const MAX_UNDER_WAY = 256;
 /**
- * Flush after this many frames, so that both ends work in parallel instead of waiting for each other's whole batch.
- * Without it, an HSM with 16 calls in flight loses a third of its throughput. A frame takes only microseconds, so
- * smaller batches cost more than they gain.
+ * Flush after this many frames, so that both ends work in parallel instead of waiting for each other's whole
+ * batch. Without it, an HSM with 16 calls in flight loses a third of its throughput. A frame takes only
+ * microseconds, so smaller batches cost more than they gain.
  */
 const FLUSH_AFTER_FRAMES = 8;
 
@@ -73,7 +73,10 @@ export function routesOf<T extends Table>(table: T, handlers: Handlers<T>): Rout
   return routes;
 }
 
-/** A link itself fails calls with `refused` if they cannot be encoded, and with `unavailable` if there is no reply. */
+/**
+ * A link itself fails calls with `refused` if they cannot be encoded, and with `unavailable` if there is no
+ * reply.
+ */
 type OwnCode = 'refused' | 'internal' | 'unavailable';
 
 /** The errors of one protocol. */
@@ -92,7 +95,9 @@ export interface LinkOptions {
   readonly admit?: (code: number) => void;
   /** The maximum size of a frame from the other end. */
   readonly maxFrame?: () => number;
-  /** If true, the receive buffer is reused: handlers MUST copy any bytes they keep before their first `await`. */
+  /**
+   * If true, the receive buffer is reused: handlers MUST copy any bytes they keep before their first `await`.
+   */
   readonly reuseBuffer?: boolean;
   /** Called for errors of another class than the protocol's. The other end gets `internal`. */
   readonly failed?: (error: unknown) => void;
@@ -161,7 +166,10 @@ export class Link<Out extends Table, Code extends string> {
     return this.#pending.size;
   }
 
-  /** Sends a request. Bytes in the reply alias the receive buffer: copy them to keep them. Rejects with the protocol's error. */
+  /**
+   * Sends a request. Bytes in the reply alias the receive buffer: copy them to keep them. Rejects with the
+   * protocol's error.
+   */
   call<N extends keyof Out & string>(
     name: N,
     request: Asked<Out, N>,

@@ -23,7 +23,9 @@ export class PendingCalls<Reply, Details = void> {
     return this.#calls.size;
   }
 
-  /** Has `send` send a request under an unused id, and settles as that call does. Rejects if `send` throws. */
+  /**
+   * Has `send` send a request under an unused id, and settles as that call does. Rejects if `send` throws.
+   */
   start(send: (id: number) => void, details: Details): Promise<Reply> {
     do this.#lastId = (this.#lastId % MAX_ID) + 1;
     while (this.#calls.has(this.#lastId));
@@ -44,7 +46,9 @@ export class PendingCalls<Reply, Details = void> {
     return this.#calls.get(id)?.details;
   }
 
-  /** Removes a call, which the caller MUST then settle. Returns undefined for a reply that is late or unknown. */
+  /**
+   * Removes a call, which the caller MUST then settle. Returns undefined for a reply that is late or unknown.
+   */
   take(id: number): PendingCall<Reply, Details> | undefined {
     const call = this.#calls.get(id);
     this.#calls.delete(id);

@@ -1,6 +1,6 @@
 /**
- * The log of engines and supervisor: one JSON line per event on standard error. Never log secrets, or the message of an
- * error from code that handles secrets; use `errorOrigin` instead.
+ * The log of engines and supervisor: one JSON line per event on standard error. Never log secrets, or the
+ * message of an error from code that handles secrets; use `errorOrigin` instead.
  */
 export type Facts = Readonly<Record<string, string | number>>;
 export type Log = (event: string, facts: Facts) => void;
@@ -12,7 +12,10 @@ export const createLog =
     process.stderr.write(`${JSON.stringify(line)}\n`);
   };
 
-/** Describes an error by its code or name and its stack frames. The message is omitted, as it may quote secrets. */
+/**
+ * Describes an error by its code or name and its stack frames. The message is omitted, as it may quote
+ * secrets.
+ */
 export function errorOrigin(error: unknown): Facts {
   if (!(error instanceof Error)) return { error: typeof error };
   const { name, stack = '' } = error;

@@ -1,4 +1,7 @@
-/** Adds the profiles of a join file to the user's AWS files. It replaces nothing, and an interrupted run can be repeated. */
+/**
+ * Adds the profiles of a join file to the user's AWS files. It replaces nothing, and an interrupted run can
+ * be repeated.
+ */
 
 import { hash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
@@ -16,7 +19,9 @@ import { Failure } from '../failure.ts';
 import { appendSection, checkProfileLocation } from '../profile-file.ts';
 import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
 
-/** Returns the names of the profiles, the one for daily work first. Rejects with a Failure if a name is taken. */
+/**
+ * Returns the names of the profiles, the one for daily work first. Rejects with a Failure if a name is taken.
+ */
 export async function saveProfiles(file: JoinFile, wanted: string | undefined): Promise<readonly string[]> {
   const { endpoint, region, ca, logKey } = file;
   const [config, credentials] = awsFiles(process.env);

@@ -1,4 +1,7 @@
-/** `audit tail --cursor`: a file that records the last entry that was printed (docs/internals/formats/journal.md, "Cursors"). */
+/**
+ * `audit tail --cursor`: a file that records the last entry that was printed
+ * (docs/internals/formats/journal.md, "Cursors").
+ */
 
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 import { coalesceRuns } from '../../base/scheduling/coalesce-runs.ts';
@@ -22,7 +25,10 @@ export interface CursorRun {
 const SAVE_MS = 1_000;
 const CURSOR = /^1 ([0-9]{1,15}) ([0-9a-f-]{36}) ([0-9]{1,15})\n$/;
 
-/** Handles each entry after the cursor. The cursor moves only after a flush, so a crash repeats entries but skips none. */
+/**
+ * Handles each entry after the cursor. The cursor moves only after a flush, so a crash repeats entries but
+ * skips none.
+ */
 export async function readFromCursor({
   data,
   path,
@@ -84,7 +90,8 @@ async function findStart(data: string, path: string): Promise<ReadOptions> {
     if (entry.id === id || entry.index > from) return { from: from + 1 };
     break;
   }
-  // After a restore or a power cut, indexes are used again. The events that took them are later than the cursor's.
+  // After a restore or a power cut, indexes are used again. The events that took them are later than the
+  // cursor's.
   printNotice(`lockholm: the audit log no longer has the event of ${path}, so earlier events are repeated.`);
   return { since: Number(time) };
 }

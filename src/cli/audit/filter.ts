@@ -25,7 +25,8 @@ export interface Filter {
   readonly since: number | undefined;
   readonly matches: (entry: JournalEntry) => boolean;
   /**
-   * Call this if nothing matched. Rejects with a Failure if the key, account or event name is nowhere in the journal.
+   * Call this if nothing matched. Rejects with a Failure if the key, account or event name is nowhere in the
+   * journal.
    */
   readonly requireKnown: () => Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
+/**
+ * Reads the journal of a data folder from its files, or through the running node if the journal is in
+ * PostgreSQL.
+ */
 
 import { journalPath, journalTokenPath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
@@ -70,7 +73,10 @@ const inBlocks = (files: JournalFiles): JournalSource => ({
   waiting: () => files.waiting(),
 });
 
-/** No server has started on this folder since its restore or upgrade. Its size is not known, so it is read at once. */
+/**
+ * No server has started on this folder since its restore or upgrade. Its size is not known, so it is read at
+ * once.
+ */
 const inSegments = (folder: string, first: number): JournalSource => ({
   extent: async () => ({ first, size: first + 1 }),
   read({ from, follow }) {
@@ -118,7 +124,10 @@ export async function lastEntries(
   return { entries: found, next: size };
 }
 
-/** Reads up to the size that the journal has at first, because each call adds an event. Returns the next index. */
+/**
+ * Reads up to the size that the journal has at first, because each call adds an event. Returns the next
+ * index.
+ */
 async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<JournalEntry, number> {
   let page = await ask(query);
   const To = Math.min(query.To ?? page.Size, page.Size);

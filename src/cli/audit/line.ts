@@ -28,7 +28,10 @@ export function operatorLabel({
   return origin === AccessKeyId ? `operator-created ${origin}` : `via ${origin}`;
 }
 
-/** Omits the account and Region, which the line already shows. A different Region, as of a related key, is kept. */
+/**
+ * Omits the account and Region, which the line already shows. A different Region, as of a related key, is
+ * kept.
+ */
 function shortArn(arn: string, home: string): string {
   const [, , , region, , ...resource] = arn.split(':');
   if (resource.length === 0) return arn;

@@ -1,7 +1,7 @@
 /**
- * Resolves a name to events. An alias matches all events of its current key, and those of an earlier key while it
- * pointed to that key. The alias's history comes from the journal. A running server is also asked for the current key,
- * because the alias may be older than the journal's retention.
+ * Resolves a name to events. An alias matches all events of its current key, and those of an earlier key
+ * while it pointed to that key. The alias's history comes from the journal. A running server is also asked
+ * for the current key, because the alias may be older than the journal's retention.
  */
 
 import { parseKeyId } from '../../base/ids.ts';
@@ -23,8 +23,8 @@ export interface NamedKeys {
 }
 
 /**
- * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the server nor
- * the journal, or if a plain name is both an alias and a bucket.
+ * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the
+ * server nor the journal, or if a plain name is both an alias and a bucket.
  */
 export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
   const name = loggedSubject(given);
@@ -52,7 +52,10 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
   );
 }
 
-/** Normalizes the name of a subject. Throws a Failure for the key of SSE-S3, whose uses have no events of their own. */
+/**
+ * Normalizes the name of a subject. Throws a Failure for the key of SSE-S3, whose uses have no events of
+ * their own.
+ */
 export function loggedSubject(given: string): string {
   if (!given.startsWith('sse-s3:')) return normalizeSubject(given);
   throw new Failure(

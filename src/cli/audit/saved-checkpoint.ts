@@ -1,4 +1,7 @@
-/** The checkpoint that `audit verify` saved last time: docs/internals/formats/log-tree.md, "Saved checkpoints". */
+/**
+ * The checkpoint that `audit verify` saved last time: docs/internals/formats/log-tree.md, "Saved
+ * checkpoints".
+ */
 import { resolve } from 'node:path';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';

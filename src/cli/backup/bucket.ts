@@ -58,7 +58,9 @@ export const addShareOption = optionGroup((command) =>
   ),
 );
 
-/** Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder. */
+/**
+ * Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder.
+ */
 export const settingFlags = (command: CommandUnknownOpts): Flags =>
   Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
 

@@ -10,7 +10,10 @@ import { print, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addBucketOptions, type BackupSettings, openClient, repeatedFlags, settingFlags } from './bucket.ts';
 
-/** If root runs the command for a server of another user, returns that user, who must be able to use the repository. */
+/**
+ * If root runs the command for a server of another user, returns that user, who must be able to use the
+ * repository.
+ */
 function findServerUser(command: CommandUnknownOpts, settings: BackupSettings) {
   if (process.geteuid?.() !== 0) return undefined;
   const config = process.env.LOCKHOLM_CONFIG ?? findInstalledFile();

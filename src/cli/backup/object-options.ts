@@ -1,4 +1,7 @@
-/** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
+/**
+ * The options of a restore that say where the content of objects goes. They are named like the server's
+ * settings.
+ */
 
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';

@@ -46,8 +46,9 @@ export async function showPromoted(
 }
 
 /**
- * Returns the lines for a shell that promote a restored server. With custodians they write the file `request`, and have
- * it signed. `flags` select the server. Both are quoted already, and `flags` begins with a space.
+ * Returns the lines for a shell that promote a restored server. With custodians they write the file
+ * `request`, and have it signed. `flags` select the server. Both are quoted already, and `flags` begins with
+ * a space.
  */
 export function promotionCommands(
   { newestPoint, custodians = [] }: PendingRestore,

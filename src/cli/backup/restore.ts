@@ -161,7 +161,8 @@ function nextSteps(
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
-  // A server that root starts by hand would fill the service's repository with files that the service cannot read.
+  // A server that root starts by hand would fill the service's repository with files that the service cannot
+  // read.
   const isService = config === SYSTEM_FILE && existsSync(filesBeside(config).unit);
   const start = isService
     ? [

@@ -58,7 +58,9 @@ export async function draftRequest<Name extends OperatorName, const Given>(
   return { file: JSON.parse(Request), needs: Needs };
 }
 
-/** Shows a request or a finding on standard error. No member can add a line, since the file may be hostile. */
+/**
+ * Shows a request or a finding on standard error. No member can add a line, since the file may be hostile.
+ */
 export function showFile({ statement, finding }: SignedFile): void {
   const { id, server, requester, reason, effects, notAfter } = statement;
   const lines = [

@@ -7,7 +7,10 @@ import { ask } from '../hsm/prompt.ts';
 import { printNotice } from '../output.ts';
 import { showFile } from './request.ts';
 
-/** Shows the file, asks unless `yes` is set, and returns it with one more signature. Only `ssh-keygen` reads the key. */
+/**
+ * Shows the file, asks unless `yes` is set, and returns it with one more signature. Only `ssh-keygen` reads
+ * the key.
+ */
 export async function signFile(file: SignedFile, key: string, yes = false): Promise<SignedFile> {
   const [namespace, message] = signedText(file);
   const signers = file.signatures.map((signature) => {

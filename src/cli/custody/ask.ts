@@ -65,7 +65,9 @@ function linesOf(found: AskCustodyResponse, options: AskOptions): readonly strin
     .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
 }
 
-/** The level comes first. An answer about a change that has not been made has a next step only with `--steps`. */
+/**
+ * The level comes first. An answer about a change that has not been made has a next step only with `--steps`.
+ */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
   const { Answer, Because, Noticed, Supposed, Caveats } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
@@ -73,7 +75,10 @@ function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions):
   return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...Caveats, ...next];
 }
 
-/** Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has commands. */
+/**
+ * Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has
+ * commands.
+ */
 export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
   const { Answer, Because, Noticed, Assumed, Next, After } = found;
   const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);

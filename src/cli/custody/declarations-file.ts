@@ -1,4 +1,6 @@
-/** Writes declared facts into a settings file, and leaves everything else in it as it is, comments included. */
+/**
+ * Writes declared facts into a settings file, and leaves everything else in it as it is, comments included.
+ */
 import { chown, readFile, realpath, stat } from 'node:fs/promises';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
@@ -8,7 +10,9 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 export type DeclaredItem = Readonly<Record<string, string>>;
 
 export interface Replacement {
-  /** Patterns for earlier answers to the same question. A fact that has all fields of a pattern is removed. */
+  /**
+   * Patterns for earlier answers to the same question. A fact that has all fields of a pattern is removed.
+   */
   readonly instead: readonly DeclaredItem[];
   readonly facts: readonly DeclaredItem[];
 }

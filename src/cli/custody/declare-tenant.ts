@@ -1,4 +1,6 @@
-/** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
+/**
+ * `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are.
+ */
 
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
@@ -13,7 +15,9 @@ type Options = Answers & TaskOptions & { readonly machine: string | undefined };
 
 const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
 
-/** Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure. */
+/**
+ * Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure.
+ */
 export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
   const Provider = String(provider ?? '').trim();
   const Laws = lawsIn(String(providerLaw ?? ''));

@@ -124,13 +124,18 @@ async function declareAsOperator(
   if (obstacle) printNotice(obstacle);
 }
 
-/** Returns the file that the server on `data` reads, or would read if it existed. It may run in another folder. */
+/**
+ * Returns the file that the server on `data` reads, or would read if it existed. It may run in another
+ * folder.
+ */
 async function settingsFileOf(data: string): Promise<string> {
   const running = await askServer(data, 'ReloadSettings', {});
   return running?.SettingsFile || join(running?.WorkingFolder ?? process.cwd(), DEFAULT_FILE);
 }
 
-/** Reloads the settings of the server on `data`. Returns why the facts in `path` may not be in force, if so. */
+/**
+ * Reloads the settings of the server on `data`. Returns why the facts in `path` may not be in force, if so.
+ */
 async function applyToServer(path: string, data: string): Promise<string | undefined> {
   const config = `--config ${quoteForShell(path)}`;
   try {

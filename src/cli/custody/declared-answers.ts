@@ -93,7 +93,9 @@ function administrators(context: Pick<Context, 'facts' | 'host'>): readonly stri
   return declared.length === 0 ? ['root'] : declared;
 }
 
-/** Returns the companies that rent the machine out. A machine of one's own is provided by its administrators. */
+/**
+ * Returns the companies that rent the machine out. A machine of one's own is provided by its administrators.
+ */
 export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
   partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
 
@@ -164,8 +166,8 @@ const underLaws = (names: readonly string[], laws: readonly Law[]): Replacement 
 });
 
 /**
- * A law without a name is the operator's. A member's own law overrides that of its group. Earlier versions wrote a
- * group's law for each member, so if all members have the same laws, those are replaced too.
+ * A law without a name is the operator's. A member's own law overrides that of its group. Earlier versions
+ * wrote a group's law for each member, so if all members have the same laws, those are replaced too.
  */
 const law: Topic = (answer, { known, facts }) => {
   const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
@@ -184,7 +186,10 @@ const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: read
   [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
 ]);
 
-/** Expands a group to its declared members, plus the report's placeholder for each role that has no declared party. */
+/**
+ * Expands a group to its declared members, plus the report's placeholder for each role that has no declared
+ * party.
+ */
 function membersOf(name: string, facts: readonly DeclaredItem[]): readonly string[] {
   const group = groups.get(name);
   if (group === undefined) return [];

@@ -44,9 +44,13 @@ export class DeclaredNames {
     return found.AccountId;
   }
 
-  /** Whether the name is that of an account or a declared tenant. Throws Failure for a word that means every tenant. */
+  /**
+   * Whether the name is that of an account or a declared tenant. Throws Failure for a word that means every
+   * tenant.
+   */
   isTenant(name: string, facts: readonly DeclaredItem[]): boolean {
-    // An account may share its name with a declared person. Earlier versions declared an account with the kind `root`.
+    // An account may share its name with a declared person. Earlier versions declared an account with the
+    // kind `root`.
     const kind = facts.find(({ fact, party }) => fact === 'party' && party === name)?.kind;
     if (kind !== undefined && kind !== 'root') return kind === TENANT;
     if (parseAccountId(name) || this.#accountNames.includes(name)) return Boolean(this.accountId(name));

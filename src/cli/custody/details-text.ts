@@ -1,4 +1,7 @@
-/** The output of `--details` for a subject: each question separately, the history of its key material, and its cost. */
+/**
+ * The output of `--details` for a subject: each question separately, the history of its key material, and its
+ * cost.
+ */
 import { printable } from '../../base/text/printable.ts';
 import { questions } from '../../custody/judge.ts';
 import type { LineageReport, SubjectReport } from '../../server/custody/model/report.ts';
@@ -10,7 +13,10 @@ const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'CAN USE IT', 'SEES DATA PASS'];
 
 export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
 
-/** Returns the answers for single parties, and a table with a row for each actor and a column for each question. */
+/**
+ * Returns the answers for single parties, and a table with a row for each actor and a column for each
+ * question.
+ */
 export const questionsText = ({ rows, answers }: SubjectReport, width: number): readonly string[] => [
   ...answersText(
     answers.filter(({ isMain }) => !isMain),

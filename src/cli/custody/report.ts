@@ -141,7 +141,10 @@ async function saveSigned(path: string, answers: readonly ReportCustodyResponse[
   printNotice(`The signed report was written to ${path}. To check it: lockholm custody verify FILE`);
 }
 
-/** Throws a Failure if a condition holds. A subject that could not be evaluated also fails, as it may hide a breach. */
+/**
+ * Throws a Failure if a condition holds. A subject that could not be evaluated also fails, as it may hide a
+ * breach.
+ */
 function check(report: Report, conditions: readonly Condition[]): void {
   const unjudged = report.omitted.find(({ empty }) => !empty);
   if (conditions.length > 0 && unjudged !== undefined)

@@ -32,7 +32,10 @@ export const subjectText = (
   '',
 ];
 
-/** A command at the end of a note is not wrapped like prose. A line that began inside a quoted name would run as code. */
+/**
+ * A command at the end of a note is not wrapped like prose. A line that began inside a quoted name would run
+ * as code.
+ */
 function noteText(note: string, width: number, target: Target): readonly string[] {
   const at = note.indexOf(': lockholm ');
   if (at === -1) return paragraph(note, width, '  ');

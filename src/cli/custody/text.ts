@@ -23,7 +23,9 @@ import { subjectText } from './subject-text.ts';
 
 const MIN_WIDTH = 40;
 
-/** Returns the answers, which are meant to fit on one screen, and with `withDetails` the evidence behind them. */
+/**
+ * Returns the answers, which are meant to fit on one screen, and with `withDetails` the evidence behind them.
+ */
 export function reportText(
   report: Report,
   columns: number,

@@ -11,7 +11,9 @@ import type { Flags } from '../program.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
 
 export interface Finding {
-  /** A `note` is what could not be determined, or depends on the operator's situation. Only a `problem` fails. */
+  /**
+   * A `note` is what could not be determined, or depends on the operator's situation. Only a `problem` fails.
+   */
   readonly Level: 'ok' | 'note' | 'accepted' | 'problem';
   readonly Detail?: string;
   /** A line for a shell. The operator replaces words in capitals. */

@@ -14,7 +14,9 @@ import { type Check, type Checkup, needsServer, note, problem } from './check.ts
 
 const DRILL_DAYS = 90;
 
-/** Returns the folder on the same disk as `path` that the seal opens, if any. A node's own folder has no keys. */
+/**
+ * Returns the folder on the same disk as `path` that the seal opens, if any. A node's own folder has no keys.
+ */
 export function findDataBeside(path: string, { data, store, backup }: Settings): string | undefined {
   const folders = [
     ...(store === null ? [data] : []),

@@ -46,7 +46,10 @@ const STILL_RUNNING = 'The rotation continues in the server. To see its progress
 /** The exit code that shells use for a program that was ended by SIGINT. */
 const INTERRUPTED = 130;
 
-/** Runs `work` with a signal that SIGINT aborts. This ends only the wait; the rotation continues in the server. */
+/**
+ * Runs `work` with a signal that SIGINT aborts. This ends only the wait; the rotation continues in the
+ * server.
+ */
 async function untilInterrupted<T>(work: (interrupt: AbortSignal) => Promise<T>): Promise<T> {
   const interrupt = new AbortController();
   const abort = (): void => interrupt.abort(new Failure(STILL_RUNNING, INTERRUPTED));

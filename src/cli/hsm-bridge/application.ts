@@ -1,4 +1,6 @@
-/** The state of one connected application: its login and sessions (PKCS #11 usage guide v2.40, section 2.6). */
+/**
+ * The state of one connected application: its login and sessions (PKCS #11 usage guide v2.40, section 2.6).
+ */
 import type { BridgedCluster, Credentials } from './cluster.ts';
 import { CallError } from './errors.ts';
 import { Login } from './login.ts';
@@ -93,7 +95,9 @@ export class Application {
     this.logout();
   }
 
-  /** Throws CKR_DEVICE_MEMORY unless the application's operations are within their limit with `bytes` more. */
+  /**
+   * Throws CKR_DEVICE_MEMORY unless the application's operations are within their limit with `bytes` more.
+   */
   checkMemory(bytes = 0): void {
     let held = bytes;
     for (const { operations, search } of this.sessions.values()) {

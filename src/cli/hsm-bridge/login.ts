@@ -62,8 +62,8 @@ export class Login {
   }
 
   /**
-   * Returns the size of an operation's output, if the HSM allows it. A series of signatures is checked once a second,
-   * which halves the calls. The HSM repeats the check for each signature.
+   * Returns the size of an operation's output, if the HSM allows it. A series of signatures is checked once a
+   * second, which halves the calls. The HSM repeats the check for each signature.
    */
   async check(request: RequestOf<'checkOperation'>): Promise<number> {
     if (request.function !== CKA.SIGN) return (await this.call('checkOperation', request)).size;

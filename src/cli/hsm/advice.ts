@@ -57,7 +57,9 @@ export interface HsmCondition {
   readonly reason: string;
 }
 
-/** Converts an HsmError to a Failure with advice. `where` names the HSM. Other errors are returned unchanged. */
+/**
+ * Converts an HsmError to a Failure with advice. `where` names the HSM. Other errors are returned unchanged.
+ */
 export function adviseOnError(
   error: unknown,
   where: string,

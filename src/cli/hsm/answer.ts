@@ -1,4 +1,6 @@
-/** The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`. */
+/**
+ * The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`.
+ */
 import type { Command, OptionValues } from 'commander';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
@@ -9,7 +11,10 @@ export interface Answer {
   readonly text: string | (() => void);
 }
 
-/** Sets a command's action: it calls `work` with the options and arguments, and prints the result as text or JSON. */
+/**
+ * Sets a command's action: it calls `work` with the options and arguments, and prints the result as text or
+ * JSON.
+ */
 export function setAnswerAction<
   Args extends unknown[],
   Options extends OptionValues,

@@ -22,8 +22,8 @@ const defineCommand = (hsm: Command) =>
 type Options = OptionsOf<typeof defineCommand>;
 
 /**
- * This command calls the server instead of an HSM. The server stores the backups, but cannot decrypt those of attended
- * clusters.
+ * This command calls the server instead of an HSM. The server stores the backups, but cannot decrypt those of
+ * attended clusters.
  */
 export function registerBackup(hsm: Command): void {
   setAnswerAction(defineCommand(hsm), backUp);

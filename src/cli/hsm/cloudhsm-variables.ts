@@ -1,8 +1,14 @@
-/** The login of scripts for cloudhsm-cli: CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE the role of that user. */
+/**
+ * The login of scripts for cloudhsm-cli: CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE the role of that
+ * user.
+ */
 import type { CommandUnknownOpts } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
-/** Fills in the login unless a user is named in another way. Such scripts parse JSON, so it becomes the default. */
+/**
+ * Fills in the login unless a user is named in another way. Such scripts parse JSON, so it becomes the
+ * default.
+ */
 export function applyCloudHsmVariables(command: CommandUnknownOpts): void {
   const { CLOUDHSM_PIN: pin, CLOUDHSM_ROLE: role } = process.env;
   const has = (flag: string): boolean => command.options.some(({ long }) => long === flag);

@@ -1,4 +1,6 @@
-/** A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret. */
+/**
+ * A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret.
+ */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
@@ -60,7 +62,10 @@ export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> 
   return profiles.filter((profile) => profile !== undefined);
 }
 
-/** Records an HSM that `anchor` has authenticated. This never replaces a saved anchor, because any CA can claim any id. */
+/**
+ * Records an HSM that `anchor` has authenticated. This never replaces a saved anchor, because any CA can
+ * claim any id.
+ */
 export async function rememberHsm(clusterId: string, anchor: string, address: string): Promise<void> {
   try {
     const saved = await readFileIfExists(anchorPath(clusterId));
@@ -74,7 +79,10 @@ export async function rememberHsm(clusterId: string, anchor: string, address: st
   }
 }
 
-/** After a renewal, replaces the saved anchor if that has authenticated the HSM. The former one is kept beside it. */
+/**
+ * After a renewal, replaces the saved anchor if that has authenticated the HSM. The former one is kept beside
+ * it.
+ */
 export async function replaceSavedAnchor(clusterId: string, former: string, next: string): Promise<void> {
   if ((await readFileIfExists(anchorPath(clusterId)).catch(() => undefined)) !== former) return;
   await writePrivateFile(pathOf(clusterId, `customerCA-until-${Date.now()}.crt`), former);

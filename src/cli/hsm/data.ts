@@ -7,8 +7,8 @@ import { parsePath } from '../path-argument.ts';
 import { readInput } from './files.ts';
 
 /**
- * Adds `--data-path` and `--data`, whose value is `inlineData`. It MUST follow `addLoginOptions`, whose `--data` it
- * replaces: in these commands, only LOCKHOLM_DATA or the settings file names the data folder.
+ * Adds `--data-path` and `--data`, whose value is `inlineData`. It MUST follow `addLoginOptions`, whose
+ * `--data` it replaces: in these commands, only LOCKHOLM_DATA or the settings file names the data folder.
  */
 export const addDataOptions = optionGroup((command, what: string) => {
   const folder = command.options.find(({ long }) => long === '--data');

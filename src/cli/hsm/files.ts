@@ -18,8 +18,9 @@ export async function readInput(path: string): Promise<Buffer> {
 export type WriteOnce = (content: Uint8Array | string) => Promise<void>;
 
 /**
- * Creates a file, then runs `work` to fill it. Creating it first ensures that a bad path cannot lose a value that the
- * HSM returns only once. The file is removed if nothing was written. Rejects with a Failure if it already exists.
+ * Creates a file, then runs `work` to fill it. Creating it first ensures that a bad path cannot lose a value
+ * that the HSM returns only once. The file is removed if nothing was written. Rejects with a Failure if it
+ * already exists.
  */
 export async function writeNewFile<T>(path: string, work: (write: WriteOnce) => Promise<T>): Promise<T> {
   const file = await open(path, 'wx', 0o600).catch((error: unknown) => {

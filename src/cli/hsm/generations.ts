@@ -1,6 +1,6 @@
 /**
- * Stores which generation of each HSM's store this user saw at the last login. If the store is older at the next
- * unlock, an attacker or a restore put old files back, and deleted users and keys may exist again.
+ * Stores which generation of each HSM's store this user saw at the last login. If the store is older at the
+ * next unlock, an attacker or a restore put old files back, and deleted users and keys may exist again.
  */
 
 import { readFileIfExists } from '../../base/files/durable-file.ts';

@@ -1,4 +1,7 @@
-/** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
+/**
+ * The commands that give up an HSM, a tenant's machine or a host of the operator:
+ * docs/internals/decisions/lost-hsms.md.
+ */
 
 import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';

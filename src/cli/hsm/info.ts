@@ -31,7 +31,10 @@ interface Found {
   readonly identity: string;
   /** The fingerprint of the key that issued its certificate; absent unless it is proven. */
   readonly clusterKey?: string | undefined;
-  /** When the certificate of the cluster or of its CA expires, in ms since the epoch; absent if it showed none. */
+  /**
+   * When the certificate of the cluster or of its CA expires, in ms since the epoch; absent if it showed
+   * none.
+   */
   readonly expires?: number | undefined;
   readonly proven: boolean;
   readonly reason: string;
@@ -99,7 +102,9 @@ const unreachable = (address: string, { message: reason }: HsmError): Found => (
   reason,
 });
 
-/** Describes a peer that failed authentication: an HSM that is waiting to join or has expired, or an impostor. */
+/**
+ * Describes a peer that failed authentication: an HSM that is waiting to join or has expired, or an impostor.
+ */
 async function unproven({ address }: Target, selection: Selection, why: HsmError): Promise<Found> {
   const where = addressText(address);
   try {

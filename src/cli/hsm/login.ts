@@ -58,7 +58,10 @@ export interface Credentials {
   readonly role?: string;
 }
 
-/** Reads the user name, the password and the optional unlock code. Prompts for the password if it was not supplied. */
+/**
+ * Reads the user name, the password and the optional unlock code. Prompts for the password if it was not
+ * supplied.
+ */
 export async function credentials(options: LoginOptions): Promise<Credentials> {
   const { user, passwordFile, withUnlockCode: codeFile } = options;
   if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
@@ -85,7 +88,8 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
 }
 
 /**
- * Logs in, and records the HSM's generation to detect a later rollback. Rejects with a Failure for a wrong password.
+ * Logs in, and records the HSM's generation to detect a later rollback. Rejects with a Failure for a wrong
+ * password.
  */
 export async function login(
   hsm: ConnectedHsm,

@@ -56,7 +56,10 @@ export function registerPkcs11(hsm: Command): void {
   });
 }
 
-/** Waits while the HSMs are down, locked or expired, as after a reboot. Rejects with a Failure for any other cause. */
+/**
+ * Waits while the HSMs are down, locked or expired, as after a reboot. Rejects with a Failure for any other
+ * cause.
+ */
 async function waitForCluster(given: Selection): Promise<BridgedCluster> {
   let reported = '';
   for (;;) {

@@ -1,4 +1,6 @@
-/** Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster. */
+/**
+ * Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster.
+ */
 import type { CommandUnknownOpts } from 'commander';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
@@ -23,7 +25,10 @@ type Given = Partial<LoginOptions> & {
 };
 type Clusters = HsmClusters['Clusters'];
 
-/** A trust anchor that the user supplies turns the profile off, so saved secrets go only to HSMs of the saved CA. */
+/**
+ * A trust anchor that the user supplies turns the profile off, so saved secrets go only to HSMs of the saved
+ * CA.
+ */
 export async function applyClusterProfile(command: CommandUnknownOpts): Promise<void> {
   if (!command.options.some(({ long }) => long === '--hsm')) return;
   const given = command.opts() as Given;
@@ -38,7 +43,10 @@ export async function applyClusterProfile(command: CommandUnknownOpts): Promise<
       command.setOptionValue(name, value);
 }
 
-/** Keys belong to crypto users. Erasing never uses saved credentials, so that it cannot hit a cluster by default. */
+/**
+ * Keys belong to crypto users. Erasing never uses saved credentials, so that it cannot hit a cluster by
+ * default.
+ */
 function isForAdmin(command: CommandUnknownOpts | null): boolean {
   if (command === null) return true;
   return !['key', 'crypto', 'zeroize'].includes(command.name()) && isForAdmin(command.parent);

@@ -1,4 +1,7 @@
-/** The recovery keys of a tenant's machines, as files in the folder of its secrets: docs/internals/formats/hsm-image.md. */
+/**
+ * The recovery keys of a tenant's machines, as files in the folder of its secrets:
+ * docs/internals/formats/hsm-image.md.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +34,10 @@ export async function createRecoveryKey(file: string): Promise<RecoveryKey> {
   return { file, identity, recipient };
 }
 
-/** Returns the keys in a folder's files `recovery-key*.txt`. A tenant with several machines may have one of each. */
+/**
+ * Returns the keys in a folder's files `recovery-key*.txt`. A tenant with several machines may have one of
+ * each.
+ */
 export async function recoveryKeysIn(folder: string): Promise<readonly RecoveryKey[]> {
   const names = (await readdir(folder).catch(() => [])).filter((name) => /^recovery-key.*\.txt$/.test(name));
   return Promise.all(names.map((name) => readRecoveryKey(join(folder, name))));

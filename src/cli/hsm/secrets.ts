@@ -32,7 +32,8 @@ export const passwordOption = (instead: string) =>
   );
 
 /**
- * Reads a secret from its file if one is named, else from the environment, else from a prompt. Rejects with a Failure.
+ * Reads a secret from its file if one is named, else from the environment, else from a prompt. Rejects with a
+ * Failure.
  */
 export async function readSecret(secret: Secret): Promise<string> {
   const { file, variable, name, option } = secret;

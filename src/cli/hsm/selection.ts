@@ -19,7 +19,10 @@ import { fingerprint } from './fingerprint.ts';
 
 /** Which HSMs to reach, and how to authenticate them. `clusterKey` replaces the pinned fingerprint. */
 export interface Selection extends OptionsOf<typeof addHsmOptions> {
-  /** Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key, hexadecimal. */
+  /**
+   * Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key,
+   * hexadecimal.
+   */
   readonly identity?: string;
   /** Set by the commands that end an expiry, and by no option. The cluster's key must then be pinned. */
   readonly allowExpired?: true;
@@ -95,7 +98,8 @@ export function parseAddress(given: string): HsmAddress {
 }
 
 /**
- * Returns the HSMs given by `--hsm`, or else the members of `--cluster-id`. Rejects with a Failure if there are none.
+ * Returns the HSMs given by `--hsm`, or else the members of `--cluster-id`. Rejects with a Failure if there
+ * are none.
  */
 export async function targetsOf({ hsm, clusterId, data }: Selection): Promise<readonly Target[]> {
   if (hsm !== undefined) return hsm.map((address) => ({ address }));

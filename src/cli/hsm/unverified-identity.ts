@@ -1,6 +1,6 @@
 /**
- * Reads the public key of an HSM that has no certificate of a cluster yet. It proves nothing until a person compares
- * it.
+ * Reads the public key of an HSM that has no certificate of a cluster yet. It proves nothing until a person
+ * compares it.
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
@@ -12,7 +12,8 @@ import { ALPN } from '../../keys/hsm/protocol/messages.ts';
 const DEADLINE_MS = 10_000;
 
 /**
- * Returns the peer's public key (SPKI, DER) from a TLS handshake, sending no data. Rejects with HsmError `unavailable`.
+ * Returns the peer's public key (SPKI, DER) from a TLS handshake, sending no data. Rejects with HsmError
+ * `unavailable`.
  */
 export async function fetchUnverifiedIdentity({ host, port }: HsmAddress): Promise<Buffer> {
   const options = {

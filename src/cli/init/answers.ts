@@ -18,7 +18,9 @@ const NEEDS = {
   'notice-delay-days': '--legal-orders yes',
 };
 
-/** Validates the answers in the flags, and in the file of `--answers`, which flags override. Throws Failure. */
+/**
+ * Validates the answers in the flags, and in the file of `--answers`, which flags override. Throws Failure.
+ */
 export function readAnswers(flags: Answers): Answers {
   const cwd = process.cwd();
   const { answers: file } = flags;
@@ -35,7 +37,10 @@ export function readAnswers(flags: Answers): Answers {
   return answers;
 }
 
-/** Adds the defaults. If a required answer is missing, it asks all open questions, or rejects without a terminal. */
+/**
+ * Adds the defaults. If a required answer is missing, it asks all open questions, or rejects without a
+ * terminal.
+ */
 export async function completeAnswers(given: Answers, terminal: Terminal): Promise<Answers> {
   const answers = { ...given };
   const applies = (question: Question) => question.applies?.(answers) ?? true;

@@ -35,7 +35,9 @@ export async function runAsService(site: Site, ...words: readonly string[]): Pro
   if (!(await succeeded)) throw failure();
 }
 
-/** Starts the server on a loopback port, runs `work`, and stops the server, which completes its first backup. */
+/**
+ * Starts the server on a loopback port, runs `work`, and stops the server, which completes its first backup.
+ */
 export async function whileServing(site: Site, work: () => Promise<void>): Promise<void> {
   const xks = site.settings.xksListen === null ? [] : ['--xks-listen=127.0.0.1:0'];
   const { child, failure, succeeded } = launch(site, ['serve', ...PRIVATE, ...xks]);

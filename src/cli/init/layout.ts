@@ -40,13 +40,17 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
   recovery: isSystem ? '/var/lib/lockholm-recovery' : join(folder, 'recovery'),
 });
 
-/** The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification, "XDG_CONFIG_HOME". */
+/**
+ * The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification,
+ * "XDG_CONFIG_HOME".
+ */
 export const userSettingsLink = (): string =>
   resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
 
 /**
- * Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another server's. Only
- * the program of their service finds them: a clone, or a project's copy, must not reach real data by accident.
+ * Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another
+ * server's. Only the program of their service finds them: a clone, or a project's copy, must not reach real
+ * data by accident.
  */
 export function findInstalledFile(): string | undefined {
   if (existsSync(join('data', 'VERSION'))) return undefined;

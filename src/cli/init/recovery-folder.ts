@@ -1,7 +1,7 @@
 /**
- * The files that a replacement machine needs besides the backup: the seal, the settings, and every certificate, key and
- * password that the settings name. `lockholm init` copies them to the recovery folder, `lockholm doctor` compares the
- * copies, and `lockholm init --restore` puts them back.
+ * The files that a replacement machine needs besides the backup: the seal, the settings, and every
+ * certificate, key and password that the settings name. `lockholm init` copies them to the recovery folder,
+ * `lockholm doctor` compares the copies, and `lockholm init --restore` puts them back.
  */
 import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';

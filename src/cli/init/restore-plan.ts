@@ -23,9 +23,15 @@ export interface RestorePlan extends Site {
   readonly changes: Readonly<Record<string, string>>;
   /** The named files that this machine lacks. */
   readonly missingFiles: readonly NamedFile[];
-  /** Like `settings`, but with the copies in the recovery folder in place of the files that this machine lacks. */
+  /**
+   * Like `settings`, but with the copies in the recovery folder in place of the files that this machine
+   * lacks.
+   */
   readonly readable: Settings;
-  /** `backup`: the data must be restored. `restored`: an earlier run has done that. `survived`: it was not lost. */
+  /**
+   * `backup`: the data must be restored. `restored`: an earlier run has done that. `survived`: it was not
+   * lost.
+   */
   readonly source: 'backup' | 'restored' | 'survived';
 }
 
@@ -108,7 +114,10 @@ async function findSource(settings: Settings): Promise<RestorePlan['source']> {
   return 'backup';
 }
 
-/** Whether the database has the rows of a server, other than those that an interrupted restore into `data` has loaded. */
+/**
+ * Whether the database has the rows of a server, other than those that an interrupted restore into `data` has
+ * loaded.
+ */
 const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
   connectToStore(url, passwordFile, async (address) => {
     const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');

@@ -1,9 +1,9 @@
 /**
  * `lockholm init --restore` sets up the replacement of a lost machine: docs/operate/lost-machines.md.
  *
- * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears under its name
- * only when it is complete, so bad input leaves nothing behind. Each later step can be repeated, and the unit is the
- * last, so no service starts a half-made server.
+ * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears
+ * under its name only when it is complete, so bad input leaves nothing behind. Each later step can be
+ * repeated, and the unit is the last, so no service starts a half-made server.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

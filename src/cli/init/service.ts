@@ -16,7 +16,10 @@ const packaging = join(programFolder, '..', 'packaging');
 export const ADD_USER =
   'useradd --system --user-group --home-dir /var/lib/lockholm --shell /usr/sbin/nologin lockholm';
 
-/** Returns the user of a system service. Returns undefined before it is created, and for the service of a user. */
+/**
+ * Returns the user of a system service. Returns undefined before it is created, and for the service of a
+ * user.
+ */
 export function findServiceUser({
   layout,
 }: Site): { readonly uid: number; readonly gid: number } | undefined {
@@ -58,7 +61,8 @@ export function unitText({ layout, settings }: Site): string {
   const values: Readonly<Record<string, string>> = {
     Documentation: quote(`file://${encodeURI(join(programFolder, '..', 'docs/operate/production.md'))}`),
     After: 'network-online.target remote-fs.target',
-    // `systemctl start` returns when the next command can work. A sealed server must keep running, so a timeout is ignored.
+    // `systemctl start` returns when the next command can work. A sealed server must keep running, so a
+    // timeout is ignored.
     ExecStart: `${run('serve')}\nExecStartPost=-${run('admin wait')}`,
     ExecReload: run('admin reload'),
     // A disk or a database may be late after a reboot. Without a pause, systemd gives up after five attempts.
@@ -84,7 +88,9 @@ export function unitText({ layout, settings }: Site): string {
     .join('');
 }
 
-/** Returns the commands that let a system service write to those of its folders that are still closed to it. */
+/**
+ * Returns the commands that let a system service write to those of its folders that are still closed to it.
+ */
 export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {
   if (!layout.isSystem || !existsSync(layout.unit)) return [];
   const unit = readFileSync(layout.unit, 'utf8').replaceAll('\n', ' ');

@@ -1,6 +1,7 @@
 /**
- * The steps of `lockholm init`. Each can be repeated, and none replaces a file. The settings are the first file, so
- * whatever else exists belongs to the same plan. The unit is the last, so no service starts a half-made server.
+ * The steps of `lockholm init`. Each can be repeated, and none replaces a file. The settings are the first
+ * file, so whatever else exists belongs to the same plan. The unit is the last, so no service starts a
+ * half-made server.
  */
 import { existsSync } from 'node:fs';
 import { chmod, constants, mkdir, open, readFile, rm, stat, symlink } from 'node:fs/promises';

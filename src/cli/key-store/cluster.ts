@@ -1,4 +1,7 @@
-/** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
+/**
+ * Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their
+ * administrator.
+ */
 
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
@@ -47,8 +50,8 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
   `${HsmId} is ${State}. ${StateMessage}`;
 
 /**
- * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM of its own,
- * so the machine is either this one or `host`, which the user named.
+ * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
+ * of its own, so the machine is either this one or `host`, which the user named.
  */
 export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
   const reported = parseAddress(EniIp);
@@ -69,7 +72,10 @@ function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
   throw new Failure(`The server reports an HSM on ${reported.host}, which is not one of ${named}.`);
 }
 
-/** The trust anchor that the server shows is never used, because the administrator's password would go to its HSMs. */
+/**
+ * The trust anchor that the server shows is never used, because the administrator's password would go to its
+ * HSMs.
+ */
 export async function requireProfile(clusterId: string): Promise<ClusterProfile> {
   const profile = await readClusterProfile(clusterId);
   if (profile !== undefined) return profile;
@@ -117,7 +123,9 @@ export function adminSessions(
   };
 }
 
-/** The server says which cluster a store has. A hostile one could name another, to have that one connected. */
+/**
+ * The server says which cluster a store has. A hostile one could name another, to have that one connected.
+ */
 function savedPassword(
   { clusterId, keyStore, server, passwordFile }: ClusterProfile,
   api: ApiClient,
@@ -131,7 +139,10 @@ function savedPassword(
   );
 }
 
-/** Creates `kmsuser` or resets its password, and returns that. It is not saved: KMS replaces it when it connects. */
+/**
+ * Creates `kmsuser` or resets its password, and returns that. It is not saved: KMS replaces it when it
+ * connects.
+ */
 export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
   const login = { user: 'kmsuser', password: randomPassword() };
   const { users } = await connection.call('listUsers', {});

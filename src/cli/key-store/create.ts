@@ -48,7 +48,10 @@ export function registerCreate(keyStore: Command): void {
   });
 }
 
-/** The file `unfinished` exists until the store was first connected. A store that was disconnected later stays so. */
+/**
+ * The file `unfinished` exists until the store was first connected. A store that was disconnected later stays
+ * so.
+ */
 async function createStore(
   api: ApiClient,
   name: string,
@@ -69,7 +72,8 @@ async function createStore(
     await writeState(unfinished, {});
     await setUpCluster({ api, name, clusterId, options, asAdmin }, pin);
     showStep('Creating the key store');
-    // Connecting sets the real password. Setting it before KMS accepts the cluster could lock out another store.
+    // Connecting sets the real password. Setting it before KMS accepts the cluster could lock out another
+    // store.
     await api.call(kms, 'CreateCustomKeyStore', {
       CustomKeyStoreName: name,
       CloudHsmClusterId: clusterId,

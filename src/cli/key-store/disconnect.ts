@@ -21,7 +21,8 @@ export function registerDisconnect(keyStore: Command): void {
     const external = await findExternalStore(api, name);
     if (external !== undefined)
       return printStore(options, await disconnectExternal(api, external), KEEPS_CREDENTIAL);
-    // An interrupted `create` would connect the store when it is repeated. An unusable home folder must not stop this.
+    // An interrupted `create` would connect the store when it is repeated. An unusable home folder must not
+    // stop this.
     await abandonTask(api, `the key store ${name}`).catch(() => undefined);
     const store = await disconnectStore(api, await requireStore(api, name));
     const next = `KMS cannot use its keys. To connect it again:\n  ${commandLine(options, 'key-store', 'connect', name)}`;

@@ -47,7 +47,10 @@ export function registerList(keyStore: Command): void {
   });
 }
 
-/** KMS reports a store as CONNECTED while its HSMs are locked, and has no code for an expiry. The cluster shows both. */
+/**
+ * KMS reports a store as CONNECTED while its HSMs are locked, and has no code for an expiry. The cluster
+ * shows both.
+ */
 async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<readonly cloudhsm.Cluster[]> {
   if (stores.every(({ CloudHsmClusterId }) => CloudHsmClusterId === undefined)) return [];
   const clusters = await allPages(async (NextToken) => {

@@ -24,7 +24,10 @@ export const addMachineOptions = optionGroup((command) =>
 
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
 
-/** The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of reach. */
+/**
+ * The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of
+ * reach.
+ */
 export async function requireReachableHsms(
   api: Pick<ApiClient, 'call' | 'endpoint' | 'target'>,
   { secretsOn }: MachineOptions,

@@ -1,4 +1,7 @@
-/** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
+/**
+ * Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run
+ * continues.
+ */
 
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
@@ -73,7 +76,10 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
   return requireClusterId(Cluster?.ClusterId);
 }
 
-/** Throws a Failure unless an existing cluster has the wanted device, so that no software store is mistaken for one. */
+/**
+ * Throws a Failure unless an existing cluster has the wanted device, so that no software store is mistaken
+ * for one.
+ */
 export function requireDevice({ ClusterId, TagList }: cloudhsm.Cluster, wanted: string | undefined): void {
   const device = TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
   if (device === wanted) return;
@@ -94,7 +100,10 @@ export async function setUpCluster(setup: Setup, pin: string | undefined): Promi
   await addSecondHsm(setup);
 }
 
-/** The HSM's answer shows that it has the device, whatever the server says. From then on it makes no key in software. */
+/**
+ * The HSM's answer shows that it has the device, whatever the server says. From then on it makes no key in
+ * software.
+ */
 async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
   showStep(`Logging in to the device ${options.device}`);
   const device = await asAdmin(({ connection }) => sendPin(connection, pin));
@@ -174,7 +183,8 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
   showStep('Activating the cluster');
   await awaitCluster(api, clusterId, ({ State }) => State !== 'INITIALIZE_IN_PROGRESS');
   const { hsms, passwordFile = '', unlockCodeFile = '' } = await requireProfile(clusterId);
-  // The server supplied the signing request. Only the HSM at the trusted address can prove that it was its own.
+  // The server supplied the signing request. Only the HSM at the trusted address can prove that it was its
+  // own.
   const selection = { hsm: hsms.map(parseAddress), clusterId, data, trustAnchor: anchorPath(clusterId) };
   const admin = await credentials({ ...selection, user: ADMIN, passwordFile });
   await withAnyHsm(selection, async (hsm) => {

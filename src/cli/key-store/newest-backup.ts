@@ -1,4 +1,7 @@
-/** Finds the newest backup of a cluster, and opens it with the secrets at hand. It changes nothing, and calls no HSM. */
+/**
+ * Finds the newest backup of a cluster, and opens it with the secrets at hand. It changes nothing, and calls
+ * no HSM.
+ */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -18,7 +21,10 @@ export interface OpenedBackup {
   readonly id: string;
   /** For messages. */
   readonly source: string;
-  /** Undefined for HSMs on the operator's machines, whose backups tenants do not get. Only its header was opened. */
+  /**
+   * Undefined for HSMs on the operator's machines, whose backups tenants do not get. Only its header was
+   * opened.
+   */
   readonly blob: Buffer | undefined;
   /** The file of the recovery key that opened it. */
   readonly recoveryKeyFile?: string;
@@ -31,7 +37,10 @@ export interface OpenedBackup {
 
 type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
 
-/** `from` is a folder with backups, which is then used instead of the server's. Rejects with a Failure of one sentence. */
+/**
+ * `from` is a folder with backups, which is then used instead of the server's. Rejects with a Failure of one
+ * sentence.
+ */
 export async function openNewestBackup(
   api: ApiClient,
   clusterId: string,

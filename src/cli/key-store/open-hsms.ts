@@ -1,4 +1,7 @@
-/** Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that join. */
+/**
+ * Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that
+ * join.
+ */
 import type * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { type HsmAddress, HsmConnection } from '../../keys/hsm/client/connection.ts';
@@ -28,7 +31,10 @@ export interface Opening {
   readonly asAdmin: AsAdmin;
 }
 
-/** The cluster MUST have a saved profile. Rejects with a Failure that names the HSMs which did not become active. */
+/**
+ * The cluster MUST have a saved profile. Rejects with a Failure that names the HSMs which did not become
+ * active.
+ */
 export async function openHsms(opening: Opening): Promise<void> {
   const approved = new Set<string>();
   const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
@@ -57,7 +63,10 @@ async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
   return HsmConnection.connect({ address, trust: { identity } });
 }
 
-/** Returns undefined if no HSM answers yet. The answer only selects the next step, which authenticates the HSM. */
+/**
+ * Returns undefined if no HSM answers yet. The answer only selects the next step, which authenticates the
+ * HSM.
+ */
 async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
   try {
     const connection = await connectUnverified(address);
@@ -69,8 +78,9 @@ async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
 }
 
 /**
- * An HSM that restores a backup has no certificate until it is unlocked, and gets the key of that backup. So it must be
- * on this machine, or on one that the user has named. Such a connection is never given the key of an HSM's store.
+ * An HSM that restores a backup has no certificate until it is unlocked, and gets the key of that backup. So
+ * it must be on this machine, or on one that the user has named. Such a connection is never given the key of
+ * an HSM's store.
  */
 async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
   const address = reportedAddress(hsm, hsmsOn);

@@ -1,6 +1,7 @@
 /**
- * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the secrets and
- * changes nothing. Each later step reads the current state first, so an interrupted run continues.
+ * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the
+ * secrets and changes nothing. Each later step reads the current state first, so an interrupted run
+ * continues.
  */
 
 import { rm } from 'node:fs/promises';
@@ -102,7 +103,9 @@ export function registerRestore(keyStore: Command): void {
 export const clusterNamed = async (api: ApiClient, name: string): Promise<string> =>
   /^cluster-[2-7a-zA-Z]{11,16}$/.test(name) ? name : (await requireStore(api, name)).CloudHsmClusterId;
 
-/** Reads the secrets, and opens the newest backup if no HSM is left without `lost`. Rejects with a Failure. */
+/**
+ * Reads the secrets, and opens the newest backup if no HSM is left without `lost`. Rejects with a Failure.
+ */
 export async function planRestore(
   api: ApiClient,
   clusterId: string,
@@ -178,8 +181,8 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
   });
 
 /**
- * A backup may have an earlier password of KMS, and a lost HSM still has the present one. A store that its tenant has
- * disconnected stays so.
+ * A backup may have an earlier password of KMS, and a lost HSM still has the present one. A store that its
+ * tenant has disconnected stays so.
  */
 function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string | undefined): boolean {
   const isReplaced =
@@ -222,7 +225,10 @@ async function restoreFirstHsm(
   await api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id });
 }
 
-/** Tells the custody report if the secrets are now on the machine of the server or of the HSMs. Returns whether they are. */
+/**
+ * Tells the custody report if the secrets are now on the machine of the server or of the HSMs. Returns
+ * whether they are.
+ */
 async function recordSecrets(
   { api, clusterId, secrets }: RestorePlan,
   options: RestoreOptions,

@@ -4,8 +4,8 @@ import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**
- * Returns whose machine this is, given the hosts of the server and of an HSM. Rejects with a Failure if neither is
- * local, because a proxy or a container could hide that one is.
+ * Returns whose machine this is, given the hosts of the server and of an HSM. Rejects with a Failure if
+ * neither is local, because a proxy or a container could hide that one is.
  */
 export async function locateThisMachine(server: string, hsm: string): Promise<SecretsLocation> {
   if (await isLocal(server)) return 'server';

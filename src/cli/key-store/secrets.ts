@@ -22,7 +22,10 @@ export interface ClusterSecrets {
 
 export const SECRETS_HELP = 'the folder of the secrets, or a copy of it (default: ~/lockholm-secrets)';
 
-/** `given` has a folder for each cluster, or is that of one. Returns undefined if it has nothing for this cluster. */
+/**
+ * `given` has a folder for each cluster, or is that of one. Returns undefined if it has nothing for this
+ * cluster.
+ */
 export function secretsFolderOf(given: string, clusterId: string): string | undefined {
   if (existsSync(join(given, clusterId))) return join(given, clusterId);
   const isOfAnother = basename(given).startsWith('cluster-') && basename(given) !== clusterId;

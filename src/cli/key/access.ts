@@ -1,4 +1,6 @@
-/** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
+/**
+ * `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy").
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { InvalidArgumentError } from 'commander';
@@ -52,7 +54,9 @@ const normalized = (statement: Statement) => ({
   Principal: new Set([statement.Principal?.AWS].flat()),
 });
 
-/** Sets the administrators and users of a new key. For a key in use, it rejects with a Failure if they differ. */
+/**
+ * Sets the administrators and users of a new key. For a key in use, it rejects with a Failure if they differ.
+ */
 export async function applyAccess(
   api: ApiClient,
   alias: string,

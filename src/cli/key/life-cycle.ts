@@ -1,4 +1,7 @@
-/** `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up first. */
+/**
+ * `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up
+ * first.
+ */
 
 import { type Command, InvalidArgumentError } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';

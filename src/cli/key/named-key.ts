@@ -1,4 +1,7 @@
-/** Creates a KMS key with an alias. The alias comes last, so applications never find a key that is half set up. */
+/**
+ * Creates a KMS key with an alias. The alias comes last, so applications never find a key that is half set
+ * up.
+ */
 import { rm } from 'node:fs/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -15,7 +18,10 @@ export interface KeyPlan {
     kms.CreateKeyRequest,
     'Origin' | 'CustomKeyStoreId' | 'XksKeyId' | 'Description' | 'KeySpec' | 'KeyUsage'
   >;
-  /** Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in use. */
+  /**
+   * Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in
+   * use.
+   */
   complete(key: Key, isNew: boolean): Promise<void>;
 }
 
@@ -56,7 +62,8 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     const named = await findKey(api, alias);
     const difference = named && differenceOf(named, request);
     if (difference !== undefined) throw aliasTaken(alias, difference);
-    // Such a key is not from an earlier run. Its policy could let its creator use the material that is imported now.
+    // Such a key is not from an earlier run. Its policy could let its creator use the material that is
+    // imported now.
     if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
       throw aliasTaken(alias, 'it is an empty key that was created in another way');
     const key = named ?? (await resumeOrCreate(api, request, progressFile));

@@ -20,7 +20,9 @@ import { describeOrder, stateWords, tallyWords } from './show.ts';
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;
 
-/** Shows progress until the archive is complete. Rejects if the order is not approved, or its job is failing. */
+/**
+ * Shows progress until the archive is complete. Rejects if the order is not approved, or its job is failing.
+ */
 export async function waitForArchive(data: string, id: string) {
   const line = progressLine();
   try {
@@ -38,7 +40,10 @@ export async function waitForArchive(data: string, id: string) {
   }
 }
 
-/** Waits for the archive, and moves it from the server to the folder of the file `request`, unless that is `-`. */
+/**
+ * Waits for the archive, and moves it from the server to the folder of the file `request`, unless that is
+ * `-`.
+ */
 export async function collectArchive(data: string, id: string, request: string): Promise<void> {
   const byHand = `lockholm orders export ${id} > order-${id}.tar.age && lockholm orders discard ${id}`;
   const path = join(dirname(request), `order-${id}.tar.age`);

@@ -30,7 +30,10 @@ export const withOrderRequestOptions = optionGroup((command) =>
 
 export type OrderRequestOptions = OptionsOf<typeof withOrderRequestOptions>;
 
-/** Returns the requester's name. It checks the options first, so that a mistake in them leaves no order behind. */
+/**
+ * Returns the requester's name. It checks the options first, so that a mistake in them leaves no order
+ * behind.
+ */
 export async function checkRequester({ data, key, by, request, yes }: OrderRequestOptions): Promise<string> {
   if ((key ?? by) === undefined) throw new Failure('A request needs --key or --by.', EXIT_USAGE);
   if (request !== '-') {

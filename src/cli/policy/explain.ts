@@ -42,7 +42,10 @@ async function findRequest(data: string, id: string | undefined): Promise<Decisi
   );
 }
 
-/** Returns the heading. A refused request's error is omitted, because the reasons that follow are more precise. */
+/**
+ * Returns the heading. A refused request's error is omitted, because the reasons that follow are more
+ * precise.
+ */
 const headOf = ({ Time, Event, Principal, RequestId, Outcome, Error: error }: DecisionExplanation) => [
   `${Time}  ${Event} by ${Principal ?? '(erased)'}, request ${RequestId}`,
   ...(error === undefined || Outcome === 'refused' ? [] : [error]),

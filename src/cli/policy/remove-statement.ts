@@ -1,4 +1,6 @@
-/** Removes Allow statements from the policy of a key, bucket or role through the public APIs. Advice names it. */
+/**
+ * Removes Allow statements from the policy of a key, bucket or role through the public APIs. Advice names it.
+ */
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -44,7 +46,10 @@ export function registerRemoveStatement(policy: Command): void {
   });
 }
 
-/** An Allow without a Sid gets one if it moves. Otherwise a repeated command would remove it by its new position. */
+/**
+ * An Allow without a Sid gets one if it moves. Otherwise a repeated command would remove it by its new
+ * position.
+ */
 function remaining(all: readonly Statement[], removed: readonly Statement[]): readonly Statement[] {
   const taken = new Set(all.map(({ Sid }) => Sid));
   return all

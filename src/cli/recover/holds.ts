@@ -1,4 +1,7 @@
-/** Brings a held server to a state that its custodians can approve. Until they do, it touches nothing outside its data. */
+/**
+ * Brings a held server to a state that its custodians can approve. Until they do, it touches nothing outside
+ * its data.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -27,7 +30,9 @@ import { progressLine, readableSize } from '../progress.ts';
 import type { Step } from './steps.ts';
 
 const POLL_MS = 250;
-/** The server has stopped if it has not answered for this long. A start that imports a journal is silent too. */
+/**
+ * The server has stopped if it has not answered for this long. A start that imports a journal is silent too.
+ */
 const SILENT_MS = 600_000;
 const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
@@ -161,7 +166,10 @@ async function restoreBeside(
   printNotice(`The earlier data moves to ${replacedPath(data)}. Erase it once you need nothing from it.`);
 }
 
-/** A server may have served while its repository was away, or a copy has written to it. Both then have changes of their own. */
+/**
+ * A server may have served while its repository was away, or a copy has written to it. Both then have changes
+ * of their own.
+ */
 async function countUndone(data: string, restored: string): Promise<number> {
   const own = new Set<string>();
   const from = await firstRetained(restored);

@@ -40,7 +40,8 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
   const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
   const { Pending } = await callOperator(data, 'DescribeRecovery', {});
-  // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table `setting`.
+  // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table
+  // `setting`.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
   return [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),

@@ -1,4 +1,7 @@
-/** Copies one object onto itself under another key. Every write has If-Match, so a concurrent write always survives. */
+/**
+ * Copies one object onto itself under another key. Every write has If-Match, so a concurrent write always
+ * survives.
+ */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import { retry } from '../../base/scheduling/retry.ts';
@@ -130,7 +133,8 @@ async function copyInParts(
       });
       Part.push({ PartNumber: partNumber, ETag: textOf(parseXml(reply.body, 'CopyPartResult'), 'ETag') });
     }
-    // The server refuses the completion after any later change. This check covers the time before the first part.
+    // The server refuses the completion after any later change. This check covers the time before the first
+    // part.
     if (!isDeepStrictEqual(attributes, await attributesOf(await headOf(api, object)))) throw changed();
     await api.s3({
       method: 'POST',

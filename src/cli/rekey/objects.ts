@@ -95,7 +95,10 @@ export async function documentOf(
   return reply && parseXml(reply.body, root);
 }
 
-/** Returns the lock in force as request headers. HeadObject would silently omit a lock that the caller may not read. */
+/**
+ * Returns the lock in force as request headers. HeadObject would silently omit a lock that the caller may not
+ * read.
+ */
 export async function lockOf(api: ApiClient, version: Version): Promise<Readonly<Record<string, string>>> {
   const retention = await documentOf(api, version, 'retention', 'Retention');
   const hold = await documentOf(api, version, 'legal-hold', 'LegalHold');

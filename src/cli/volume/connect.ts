@@ -72,7 +72,10 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
   }
 }
 
-/** Runs the same command in a session of its own. Resolves once it serves the socket, and rejects with its error. */
+/**
+ * Runs the same command in a session of its own. Resolves once it serves the socket, and rejects with its
+ * error.
+ */
 async function startInBackground(id: string) {
   const log = statePath(`${id}.log`);
   await createPrivateFolder(statePath());

@@ -31,7 +31,9 @@ export class Link {
     this.#sentinel = sentinel;
   }
 
-  /** Rejects with a Failure if the volume is not attached, the caller may not use it, or it cannot be reached. */
+  /**
+   * Rejects with a Failure if the volume is not attached, the caller may not use it, or it cannot be reached.
+   */
   static async open(volumeId: string, options: LinkOptions): Promise<Link> {
     const target = await findTarget(volumeId, options);
     const sentinel = await dial(target, [goOption()]).catch((error: unknown) => {
@@ -85,8 +87,8 @@ export class Link {
   }
 
   /**
-   * Updates the address, and returns whether the key is still valid. A later key or attachment is never used, because
-   * another machine or a restore may have changed the volume in between.
+   * Updates the address, and returns whether the key is still valid. A later key or attachment is never used,
+   * because another machine or a restore may have changed the volume in between.
    */
   async #refresh(): Promise<boolean> {
     const target = await findTarget(this.#volumeId, this.#options).catch((error: unknown) => {

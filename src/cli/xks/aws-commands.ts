@@ -1,4 +1,7 @@
-/** The `aws kms` commands that the user runs at the provider, as lines to print. Each group works in a new shell. */
+/**
+ * The `aws kms` commands that the user runs at the provider, as lines to print. Each group works in a new
+ * shell.
+ */
 import type { XksProxy } from '../../base/aws/shapes/xks.ts';
 import { quoteForShell } from '../output.ts';
 

@@ -20,7 +20,10 @@ export const addFileOption = optionGroup((command) =>
 
 export type FileOptions = OptionsOf<typeof addFileOption>;
 
-/** Creates a credential, and writes it in the format that AWS's console imports. Resolves with the path of the file. */
+/**
+ * Creates a credential, and writes it in the format that AWS's console imports. Resolves with the path of the
+ * file.
+ */
 export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
   const path = resolve(options.file ?? `${Name}.xks.json`);
   // The secret is returned only once, so the file must exist first.

@@ -69,7 +69,9 @@ export function registerKeys(group: Command): void {
 
 export const usageText = ({ Usage }: xks.ExternalKey): string => Usage.join(' and ').toLowerCase() || 'none';
 
-/** Adds a key to the proxy. For a name that the proxy has, only the usage changes, so a narrowed policy stays. */
+/**
+ * Adds a key to the proxy. For a name that the proxy has, only the usage changes, so a narrowed policy stays.
+ */
 export async function exposeKey(
   api: ApiClient,
   proxy: xks.XksProxy,

@@ -1,6 +1,7 @@
 /**
- * Coalitions of parties, represented as a count for each class of interchangeable parties. Swapping two parties with
- * identical facts changes no conclusion. So a quorum of three out of five custodians is one coalition instead of ten.
+ * Coalitions of parties, represented as a count for each class of interchangeable parties. Swapping two
+ * parties with identical facts changes no conclusion. So a quorum of three out of five custodians is one
+ * coalition instead of ten.
  */
 
 /** The number of members from each class, indexed as in a `Classes` instance. */
@@ -42,8 +43,8 @@ export class Classes {
   }
 
   /**
-   * Returns the minimal coalitions with `k` of these parties, which must form whole classes. Returns undefined if the
-   * search exceeds `max` candidates.
+   * Returns the minimal coalitions with `k` of these parties, which must form whole classes. Returns
+   * undefined if the search exceeds `max` candidates.
    */
   atLeast(k: number, parties: readonly string[], max: number): readonly Coalition[] | undefined {
     const all = this.of(parties);

@@ -24,14 +24,19 @@ export class TooManyWays extends Error {
   }
 }
 
-/** The maximum number of ways to derive one atom. Dropping some would understate the risk, so more is an error. */
+/**
+ * The maximum number of ways to derive one atom. Dropping some would understate the risk, so more is an
+ * error.
+ */
 const MAX_WAYS = 2000;
 const MAX_PAIRS = 100_000;
 
 /** The minimal coalitions for which each atom holds. A missing atom holds for none. */
 export type Ways = ReadonlyMap<Atom, readonly Coalition[]>;
 
-/** Solves the clauses with a worklist. `parties` must include every party that they name. Throws TooManyWays. */
+/**
+ * Solves the clauses with a worklist. `parties` must include every party that they name. Throws TooManyWays.
+ */
 export function leastFixpoint(
   clauses: readonly Clause[],
   classes: Classes,

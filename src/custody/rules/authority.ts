@@ -3,8 +3,9 @@ import { type Law, lawsOverlap, parseLaw } from '../laws.ts';
 import type { World } from './clause.ts';
 
 /**
- * 19 authority(L) = parties with law(P,K) where K overlaps L, and parties with no law. A text that names no law, as
- * earlier versions accepted, counts as every law. If `name` is such a text, no party with a valid law is under it.
+ * 19 authority(L) = parties with law(P,K) where K overlaps L, and parties with no law. A text that names no
+ * law, as earlier versions accepted, counts as every law. If `name` is such a text, no party with a valid law
+ * is under it.
  */
 export function partiesUnderLaw(world: World, name: string): readonly string[] {
   const asked = parseLaw(name);

@@ -1,7 +1,7 @@
 /**
- * The building blocks of rules. A rule turns facts into ground clauses: the head holds for a coalition if every atom of
- * the body does. Rules negate only facts, never atoms, so one least fixpoint is enough. (`unknown` is negated too, but
- * is derived from facts alone.)
+ * The building blocks of rules. A rule turns facts into ground clauses: the head holds for a coalition if
+ * every atom of the body does. Rules negate only facts, never atoms, so one least fixpoint is enough.
+ * (`unknown` is negated too, but is derived from facts alone.)
  */
 import type { Fact, FactName, FactOf, Facts } from '../facts.ts';
 

@@ -3,8 +3,8 @@ import { TENANT } from '../facts.ts';
 import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from './clause.ts';
 
 /**
- * 18 next(C,X) :- chooses(P,Pr,auto), P in C, mem(Pr,X). Applies from the next start. Mode `tenant` needs the consent
- * of the tenant, who cannot detect a malicious build unless builds are reproducible and pinned.
+ * 18 next(C,X) :- chooses(P,Pr,auto), P in C, mem(Pr,X). Applies from the next start. Mode `tenant` needs the
+ * consent of the tenant, who cannot detect a malicious build unless builds are reproducible and pinned.
  */
 const choosesBuild: Rule = (world) => {
   const tenants = world.each('party').filter(({ kind, owner }) => kind === 'tenant' && owner === TENANT);
@@ -23,8 +23,8 @@ const choosesBuild: Rule = (world) => {
 };
 
 /**
- * Whoever controls the host of a locked HSM can impersonate it at the next unlock, because a locked software HSM has no
- * secret that its host lacks. Thieves are excluded, because they are gone by then.
+ * Whoever controls the host of a locked HSM can impersonate it at the next unlock, because a locked software
+ * HSM has no secret that its host lacks. Thieves are excluded, because they are gone by then.
  */
 const replacesLockedHsm: Rule = (world) => {
   const thieves = new Set(

@@ -19,7 +19,9 @@ export const credentialReadsPlace: Rule = (world) =>
     facts: [opens],
   }));
 
-/** 6 reads(C,Pl) :- place(Pl,_,H,_), (at(C,H) or provider(P,H), P in C). A sealed memory does not seal a disk. */
+/**
+ * 6 reads(C,Pl) :- place(Pl,_,H,_), (at(C,H) or provider(P,H), P in C). A sealed memory does not seal a disk.
+ */
 export const hostReadsPlace: Rule = (world) => [
   ...world.each('place').flatMap((place) =>
     place.host === undefined

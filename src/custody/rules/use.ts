@@ -32,7 +32,10 @@ export const materialAllowsUse: Rule = (world) =>
     facts: [material],
   }));
 
-/** 16 use(C,K) :- approve(use,G,k), staff in C, at least k of G in C. An approval without a key is for each key. */
+/**
+ * 16 use(C,K) :- approve(use,G,k), staff in C, at least k of G in C. An approval without a key is for each
+ * key.
+ */
 export const approvalAllowsUse: Rule = (world) => {
   const keys = new Set([...world.each('material'), ...world.each('live')].map(({ key }) => key));
   const staff = world.each('party').filter(({ kind }) => kind === 'staff');

@@ -6,7 +6,9 @@ import { type Atom, type Clause, reads, ruleNumbers } from './clause.ts';
 /** Returns a variant of the atom that holds only if its derivation decrypts a copy stored in `place`. */
 export const opening = (place: string, atom: Atom): Atom => `${atom} by opening ${place}` as Atom;
 
-/** Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in `place`. */
+/**
+ * Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in `place`.
+ */
 export function openingClauses(clauses: readonly Clause[], place: string): readonly Clause[] {
   const decryptions = clauses
     .filter(({ rule, body }) => rule === ruleNumbers.lockedCopyRevealsSecret && body.includes(reads(place)))
@@ -40,8 +42,9 @@ export interface NeededParties {
 }
 
 /**
- * 23 verdict(A,G) = the minimal S with G(A and S) to which A contributes; if none, the minimal S alone, marked "holds
- * no part". A contributes if S cannot reach the goal alone, or if they decrypt a copy that A can read and S cannot.
+ * 23 verdict(A,G) = the minimal S with G(A and S) to which A contributes; if none, the minimal S alone,
+ * marked "holds no part". A contributes if S cannot reach the goal alone, or if they decrypt a copy that A
+ * can read and S cannot.
  */
 export function findNeededParties(ways: Ways, asked: Asked): readonly NeededParties[] {
   if (coversAny(asked.actor, ways.get(asked.goal) ?? [])) {
@@ -65,7 +68,10 @@ function contributing(ways: Ways, asked: Asked, allowed: Asked['others']): reado
   return all.map((others) => opened.find((one) => same(one.others, others)) ?? { others, brings: 'part' });
 }
 
-/** Returns the coalitions that succeed without the actor. It may hold an encrypted copy, but they do not need it. */
+/**
+ * Returns the coalitions that succeed without the actor. It may hold an encrypted copy, but they do not need
+ * it.
+ */
 function withoutPart(ways: Ways, asked: Asked, allowed: Asked['others']): readonly NeededParties[] {
   const readablePlace = asked.lockedPlaces.find(
     (place) => coversAny(asked.actor, ways.get(reads(place)) ?? []) && ways.has(opening(place, asked.goal)),

@@ -42,7 +42,10 @@ export function verifyEcdsa(
   }
 }
 
-/** Whether the bytes are a private key on the curve. OpenSSL also imports zero, and numbers above the group order. */
+/**
+ * Whether the bytes are a private key on the curve. OpenSSL also imports zero, and numbers above the group
+ * order.
+ */
 export const isScalar = (curve: string, scalar: Uint8Array): boolean =>
   curves[curve]?.utils.isValidSecretKey(scalar) === true;
 

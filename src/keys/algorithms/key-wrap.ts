@@ -1,7 +1,7 @@
 /**
- * AES key wrap, RSAES-OAEP, and their combination CKM_RSA_AES_KEY_WRAP (PKCS #11 v3.1, section 6.1.20). Every failure to
- * unwrap returns `undefined`, because distinct errors would give an attacker a padding oracle (Manger, CRYPTO 2001). The
- * caller erases what is unwrapped.
+ * AES key wrap, RSAES-OAEP, and their combination CKM_RSA_AES_KEY_WRAP (PKCS #11 v3.1, section 6.1.20). Every
+ * failure to unwrap returns `undefined`, because distinct errors would give an attacker a padding oracle
+ * (Manger, CRYPTO 2001). The caller erases what is unwrapped.
  */
 import {
   constants,
@@ -22,7 +22,10 @@ export interface OaepParameters {
   readonly oaepLabel?: Uint8Array;
 }
 
-/** RFC 3394, section 2.2.3.1, and RFC 5649, sections 3 and 4.1. Node does not reject all input that is too short. */
+/**
+ * RFC 3394, section 2.2.3.1, and RFC 5649, sections 3 and 4.1. Node does not reject all input that is too
+ * short.
+ */
 const modes = {
   kw: { cipher: 'wrap', iv: Buffer.from('A6A6A6A6A6A6A6A6', 'hex'), minWrapped: 24 },
   kwp: { cipher: 'wrap-pad', iv: Buffer.from('A65959A6', 'hex'), minWrapped: 16 },
@@ -80,8 +83,9 @@ const markOf = (key: Uint8Array): Buffer =>
     .subarray(RANDOM_SIZE);
 
 /**
- * Whether `wrapRsaAes` made this key. Its output begins with an ordinary OAEP ciphertext. Unwrapped alone, that would
- * give a key which decrypts the rest, whatever a template says. Another key has the mark with a probability of 2^-64.
+ * Whether `wrapRsaAes` made this key. Its output begins with an ordinary OAEP ciphertext. Unwrapped alone,
+ * that would give a key which decrypts the rest, whatever a template says. Another key has the mark with a
+ * probability of 2^-64.
  */
 export const isTemporaryKey = (key: Uint8Array): boolean =>
   key.length === TEMPORARY_KEY_SIZE && timingSafeEqual(markOf(key), key.subarray(RANDOM_SIZE));

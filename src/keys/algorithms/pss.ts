@@ -1,6 +1,6 @@
 /**
- * EMSA-PSS encoding of a digest (RFC 8017, section 9.1). Every modulus length is a multiple of 8 bits, so an encoded
- * message is as long as the modulus and its first bit is 0.
+ * EMSA-PSS encoding of a digest (RFC 8017, section 9.1). Every modulus length is a multiple of 8 bits, so an
+ * encoded message is as long as the modulus and its first bit is 0.
  */
 import { createHash, randomBytes } from 'node:crypto';
 

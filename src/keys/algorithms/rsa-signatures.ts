@@ -1,13 +1,15 @@
 /**
- * RSASSA-PSS and RSASSA-PKCS1-v1_5 of digests (RFC 8017, section 8). Node hashes whatever it signs, so a digest would be
- * hashed twice. Digests are therefore encoded here, and OpenSSL does only the RSA operation.
+ * RSASSA-PSS and RSASSA-PKCS1-v1_5 of digests (RFC 8017, section 8). Node hashes whatever it signs, so a
+ * digest would be hashed twice. Digests are therefore encoded here, and OpenSSL does only the RSA operation.
  */
 import { constants, type KeyObject, privateEncrypt, publicDecrypt } from 'node:crypto';
 import { encodePss, type PssParameters, verifyPss } from './pss.ts';
 
 const { RSA_NO_PADDING, RSA_PKCS1_PADDING } = constants;
 
-/** The DER prefixes of the DigestInfo structure that RSASSA-PKCS1-v1_5 signs (RFC 8017, section 9.2, note 1). */
+/**
+ * The DER prefixes of the DigestInfo structure that RSASSA-PKCS1-v1_5 signs (RFC 8017, section 9.2, note 1).
+ */
 const PREFIXES: Readonly<Record<string, string>> = {
   sha1: '3021300906052b0e03021a05000414',
   sha224: '302d300d06096086480165030402040500041c',

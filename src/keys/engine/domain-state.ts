@@ -1,5 +1,6 @@
 /**
- * The domain state and the blob that holds it, sealed under the root key (docs/internals/formats/domain-state.md):
+ * The domain state and the blob that holds it, sealed under the root key
+ * (docs/internals/formats/domain-state.md):
  *
  *   4   magic "LHDS"
  *   u8  format version 1
@@ -8,8 +9,8 @@
  *   n   AES-256-GCM of the records, AAD = the 25 bytes before
  *   16  tag
  *
- * A record is u16 tag, u32 length, value. Unknown tags are refused, because skipping the records of a newer version
- * would lose them when the state is next written.
+ * A record is u16 tag, u32 length, value. Unknown tags are refused, because skipping the records of a newer
+ * version would lose them when the state is next written.
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
@@ -47,11 +48,15 @@ export interface DomainState {
   readonly isDev: boolean;
   /** The lowest serial number that the rules of custodians may have. It is absent without custodians. */
   readonly rulesSerial?: number;
-  /** The generation of the seal for which the keys were last replaced. It is absent before the first rotation. */
+  /**
+   * The generation of the seal for which the keys were last replaced. It is absent before the first rotation.
+   */
   readonly sealGeneration?: number;
   /** During a rotation of the seal, the key of the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
-  /** Set in every new state. The front refuses one without it, whose journal does not know the deciding rows. */
+  /**
+   * Set in every new state. The front refuses one without it, whose journal does not know the deciding rows.
+   */
   readonly hasRowLog?: true;
 }
 
@@ -108,7 +113,9 @@ export function sealDomainState(root: KeyObject, state: DomainState, nonce: Uint
   return blob;
 }
 
-/** Decrypts a state. Returns undefined if the blob is altered, has another format, or needs another root key. */
+/**
+ * Decrypts a state. Returns undefined if the blob is altered, has another format, or needs another root key.
+ */
 export function openDomainState(root: KeyObject, blob: Uint8Array): DomainState | undefined {
   const buffer = Buffer.from(blob.buffer, blob.byteOffset, blob.byteLength);
   if (buffer.length < HEADER_SIZE + GCM_TAG_SIZE) return undefined;

@@ -24,8 +24,9 @@ interface Loaded {
 const MAX_ID = 0xffff_ffff;
 
 /**
- * Changes the domain state in two steps. A `propose` method only returns a new sealed state. After the front has stored
- * it, `examine` and `apply` make it current, so that no token depends on a state that could be lost.
+ * Changes the domain state in two steps. A `propose` method only returns a new sealed state. After the front
+ * has stored it, `examine` and `apply` make it current, so that no token depends on a state that could be
+ * lost.
  */
 export class Domain {
   #root: KeyObject | undefined;
@@ -54,7 +55,10 @@ export class Domain {
     return this.#current.state;
   }
 
-  /** Sets the root key and erases `raw`. If a different root key is already set, keeps that one and returns false. */
+  /**
+   * Sets the root key and erases `raw`. If a different root key is already set, keeps that one and returns
+   * false.
+   */
   setRootKey(raw: Buffer): boolean {
     const key = createSecretKey(raw);
     raw.fill(0);
@@ -62,15 +66,19 @@ export class Domain {
     return this.#root.equals(key);
   }
 
-  /** Sets the root key that a rotation of the seal replaces, and erases `raw`. It opens states, and seals none. */
+  /**
+   * Sets the root key that a rotation of the seal replaces, and erases `raw`. It opens states, and seals
+   * none.
+   */
   setFormerRootKey(raw: Buffer): void {
     this.#formerRoot = createSecretKey(raw);
     raw.fill(0);
   }
 
   /**
-   * Decrypts and checks a state without applying it. Throws `sealed` if there is no root key, `wrong-token` if the blob
-   * does not decrypt, and `stale-domain` if it is older than the current state or differs from it at the same epoch.
+   * Decrypts and checks a state without applying it. Throws `sealed` if there is no root key, `wrong-token`
+   * if the blob does not decrypt, and `stale-domain` if it is older than the current state or differs from it
+   * at the same epoch.
    */
   examine(blob: Uint8Array): Loaded {
     const state =

@@ -1,4 +1,6 @@
-/** The engine's end of a socket pair with a front: reads requests, runs the lane's handlers and sends replies. */
+/**
+ * The engine's end of a socket pair with a front: reads requests, runs the lane's handlers and sends replies.
+ */
 import type { Socket } from 'node:net';
 import { type Field, FrameError, type Reader, text, u8 } from '../../base/wire/codec.ts';
 import { FrameSocket } from '../../base/wire/frame-socket.ts';
@@ -44,8 +46,8 @@ export const helloHandler =
   });
 
 /**
- * Serves one front until the socket closes. Each socket is a new engine session and must begin with `hello`. Unexpected
- * errors are reported without their message, which could contain secrets.
+ * Serves one front until the socket closes. Each socket is a new engine session and must begin with `hello`.
+ * Unexpected errors are reported without their message, which could contain secrets.
  */
 export function serveFront(socket: Socket, routes: Routes, log: Log): void {
   const session = new Session();

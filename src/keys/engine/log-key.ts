@@ -13,7 +13,10 @@ import { EngineError } from './protocol/messages.ts';
 /** RFC 8410, section 7: an Ed25519 key in PKCS #8, up to its seed. */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
-/** No rotation replaces the key of material ids. HKDF's extraction separates the seed from the ids, which tenants see. */
+/**
+ * No rotation replaces the key of material ids. HKDF's extraction separates the seed from the ids, which
+ * tenants see.
+ */
 export function deriveLogKey(materialIdKey: KeyObject): KeyObject {
   const seed = Buffer.from(hkdfSync('sha256', materialIdKey, 'lockholm/log-key/1', '', 32));
   const der = Buffer.concat([PKCS8_PREFIX, seed]);

@@ -1,6 +1,7 @@
 /**
  * An engine: `main.ts <fast|slow> [descriptor of the root keys]`, started by the supervisor in the sandbox of
- * base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system access.
+ * base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system
+ * access.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -83,6 +84,7 @@ function unseal(domain: Domain, fd: number): void {
 }
 
 function sendToSupervisor(message: FromEngine): void {
-  // Errors are ignored: sending fails if the supervisor has exited, and exitWithParent then ends this process.
+  // Errors are ignored: sending fails if the supervisor has exited, and exitWithParent then ends this
+  // process.
   process.send?.(message, undefined, undefined, () => undefined);
 }

@@ -1,6 +1,7 @@
 /**
- * Caches opened tokens to keep their decryption off the hot path. Entries are keyed by the token's nonce, but a hit
- * requires the whole token and binding to match, so the cache accepts nothing that decryption would refuse.
+ * Caches opened tokens to keep their decryption off the hot path. Entries are keyed by the token's nonce, but
+ * a hit requires the whole token and binding to match, so the cache accepts nothing that decryption would
+ * refuse.
  */
 import type { KeyObject } from 'node:crypto';
 import { LruCache, MIB } from '../../base/lru-cache.ts';

@@ -16,7 +16,9 @@ export interface PeerEvents {
   lost(): void;
 }
 
-/** Shares the root key and domain state with the other engine, so that either can restart without the seal. */
+/**
+ * Shares the root key and domain state with the other engine, so that either can restart without the seal.
+ */
 export class PeerConnection {
   readonly #domain: Domain;
   readonly #events: PeerEvents;
@@ -41,8 +43,8 @@ export class PeerConnection {
   }
 
   /**
-   * Resolves when the other engine has acknowledged the state or disconnected. After a restart, it gets the state
-   * when it connects.
+   * Resolves when the other engine has acknowledged the state or disconnected. After a restart, it gets the
+   * state when it connects.
    */
   push(blob: Buffer): Promise<void> {
     return this.#ask(peerMessages.domain, { blob });

@@ -1,6 +1,6 @@
 /**
- * Row authentication (docs/internals/formats/row-mac.md): u8 format version 1, then HMAC-SHA-256 under the row key of
- * that version byte, u32 length and table, u32 length and id, u64 version, u32 length and content.
+ * Row authentication (docs/internals/formats/row-mac.md): u8 format version 1, then HMAC-SHA-256 under the
+ * row key of that version byte, u32 length and table, u32 length and id, u64 version, u32 length and content.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 

@@ -1,5 +1,6 @@
 /**
- * Tokens: every stored secret, sealed under a domain key and bound to its purpose (docs/internals/formats/token.md):
+ * Tokens: every stored secret, sealed under a domain key and bound to its purpose
+ * (docs/internals/formats/token.md):
  *
  *   u8  format version 1
  *   u8  kind (index into tokenKinds, from 1)
@@ -21,7 +22,9 @@ const OVERHEAD = SECRET_AT + GCM_TAG_SIZE;
 
 const kindNumber = (kind: TokenKind): number => tokenKinds.indexOf(kind) + 1;
 
-/** Encrypts a secret into a token. The encoded `binding` must be of kind `kind`. `nonce` MUST NOT be reused. */
+/**
+ * Encrypts a secret into a token. The encoded `binding` must be of kind `kind`. `nonce` MUST NOT be reused.
+ */
 export function sealToken(
   key: DomainKey,
   kind: TokenKind,
@@ -61,7 +64,9 @@ export function openToken(
 export const wrongToken = (): EngineError =>
   new EngineError('wrong-token', 'the token is altered or bound to something else');
 
-/** Decodes the binding of a request. Throws `wrong-token` if it is malformed, since it then matches no token. */
+/**
+ * Decodes the binding of a request. Throws `wrong-token` if it is malformed, since it then matches no token.
+ */
 export function readBinding(encoded: Uint8Array): Binding {
   try {
     return decodeBinding(encoded);

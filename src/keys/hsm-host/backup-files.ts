@@ -21,7 +21,9 @@ export interface MadeBackup {
   readonly hostOpens: boolean;
 }
 
-/** Copies backups between HSMs and files. An HSM buffers only one backup, so requests to it are serialized. */
+/**
+ * Copies backups between HSMs and files. An HSM buffers only one backup, so requests to it are serialized.
+ */
 export class BackupFiles {
   readonly #folder: string;
   readonly #making = new WeakMap<HostLink, Promise<unknown>>();

@@ -1,4 +1,7 @@
-/** The port where clients connect to an HSM. Connections are passed to the HSM before anything is read from them. */
+/**
+ * The port where clients connect to an HSM. Connections are passed to the HSM before anything is read from
+ * them.
+ */
 import { createServer, type Server, type Socket } from 'node:net';
 
 export interface ClientPortOptions {

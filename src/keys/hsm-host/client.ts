@@ -25,7 +25,10 @@ export interface HostClientOptions {
   readonly zones?: readonly string[] | undefined;
   /** The only account that may use it. */
   readonly account?: string | undefined;
-  /** Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports after `port`. */
+  /**
+   * Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports
+   * after `port`.
+   */
   readonly added?: { readonly id: string; readonly port: number };
   /** See `RemoteHost.route`. */
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
@@ -47,7 +50,10 @@ const PING_DEADLINE_MS = 15_000;
 const NO_TARGET = { kind: 'none', recipient: '' } as const;
 const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
 
-/** Calls the host and caches its status reports. Once opened, it connects on demand, and reconnects after a loss. */
+/**
+ * Calls the host and caches its status reports. Once opened, it connects on demand, and reconnects after a
+ * loss.
+ */
 export class HostClient {
   readonly options: HostClientOptions;
   /** Why the host is not connected, for the tenant; undefined if that is not known. */
@@ -59,7 +65,10 @@ export class HostClient {
   /** The ids of machines that were given up. Such a host gets no request but the question for its id. */
   givenUp: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
-  /** A host on another machine is not trusted, so its reports about HSMs that were not placed there are ignored. */
+  /**
+   * A host on another machine is not trusted, so its reports about HSMs that were not placed there are
+   * ignored.
+   */
   readonly #followed = new Set<string>();
   #machineId: string | undefined;
   #identity: string | undefined;
@@ -149,8 +158,9 @@ export class HostClient {
   }
 
   /**
-   * Sends one of `leaderMessages`. The host obeys the latest claim, and the term is confirmed after the claim. So the
-   * claim of a later leader comes later, and the host then refuses this request, however long it was delayed.
+   * Sends one of `leaderMessages`. The host obeys the latest claim, and the term is confirmed after the
+   * claim. So the claim of a later leader comes later, and the host then refuses this request, however long
+   * it was delayed.
    */
   async callAsLeader<N extends HostMessageName>(
     term: Term,

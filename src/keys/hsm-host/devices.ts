@@ -1,4 +1,7 @@
-/** The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in (docs/operate/devices.md). */
+/**
+ * The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in
+ * (docs/operate/devices.md).
+ */
 import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { parse } from 'yaml';

@@ -1,6 +1,6 @@
 /**
- * The files of the HSMs of a data folder (docs/internals/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
- * neither open nor sync a file.
+ * The files of the HSMs of a data folder (docs/internals/formats/hsm-store.md). The host opens them, because
+ * an HSM's sandbox can neither open nor sync a file.
  */
 import {
   closeSync,
@@ -18,10 +18,15 @@ import { syncFolder } from '../seal/file/sync-folder.ts';
 
 /** Returns the folder that contains one subfolder of four files for each HSM. */
 export const hsmsPath = (data: string): string => join(data, 'hsm');
-/** Returns the folder of rollback marks. It is separate, so that restoring old HSM files leaves the marks intact. */
+/**
+ * Returns the folder of rollback marks. It is separate, so that restoring old HSM files leaves the marks
+ * intact.
+ */
 export const hsmMarksPath = (data: string): string => join(data, 'hsm-marks');
 export const HSM_BACKUPS_FOLDER = 'hsm-backups';
-/** The id of a backup that is copied into a backup of the server and then removed. Tenants cannot restore it. */
+/**
+ * The id of a backup that is copied into a backup of the server and then removed. Tenants cannot restore it.
+ */
 export const IMAGE_BACKUP_ID = 'backup-imageinprogress';
 /** Returns the folder that contains one file for each backup, named by its id. */
 export const hsmBackupsPath = (data: string): string => join(data, HSM_BACKUPS_FOLDER);
@@ -41,7 +46,10 @@ const folderOf = (data: string, hsmId: string): string => join(hsmsPath(data), h
 export const hasHsmStore = (data: string, hsmId: string): boolean =>
   ['slot-a', 'slot-b'].some((name) => existsSync(join(folderOf(data, hsmId), name)));
 
-/** Returns the size of the HSM's files in bytes. A file that cannot be reached counts as empty; the HSM reports that. */
+/**
+ * Returns the size of the HSM's files in bytes. A file that cannot be reached counts as empty; the HSM
+ * reports that.
+ */
 export function hsmFileBytes(data: string, hsmId: string): number {
   return names.reduce((sum, name) => {
     try {

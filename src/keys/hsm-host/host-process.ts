@@ -1,6 +1,6 @@
 /**
- * Runs the HSM host as a child process. The host never sees the host secret: the secret is written into a socket pair,
- * and the host passes the other end to the HSM without reading it.
+ * Runs the HSM host as a child process. The host never sees the host secret: the secret is written into a
+ * socket pair, and the host passes the other end to the HSM without reading it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -35,7 +35,10 @@ const MAIN = programFile('keys/hsm-host/main');
 /** HSMs write their counts of key uses when they stop. */
 const GRACE_MS = 5_000;
 
-/** Starts the host on demand, restarts it if it exits or hangs, and connects it to the server by a socket pair. */
+/**
+ * Starts the host on demand, restarts it if it exits or hangs, and connects it to the server by a socket
+ * pair.
+ */
 export class HostProcess {
   readonly #options: HostProcessOptions;
   readonly #child: Child;
@@ -79,7 +82,10 @@ export class HostProcess {
     } else if (this.#ready) void this.#pair();
   }
 
-  /** Resolves with a socket that leads to an HSM for its peer `from`, or with undefined if the host does not run. */
+  /**
+   * Resolves with a socket that leads to an HSM for its peer `from`, or with undefined if the host does not
+   * run.
+   */
   async connectPeer(hsmId: string, from: string): Promise<Socket | undefined> {
     const pair = this.#ready ? await this.#makePair() : undefined;
     if (pair !== undefined) this.#send({ type: 'peer', hsmId, from }, pair[0]);

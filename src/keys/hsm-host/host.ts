@@ -60,7 +60,10 @@ export class Host {
   readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
   /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
   readonly #brokers = new Map<string, BrokerProcess>();
-  /** The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one again. */
+  /**
+   * The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one
+   * again.
+   */
   readonly #removed = new Set<string>();
   /** The connections of the server's nodes. */
   readonly #nodes = new Set<HsmLink<typeof toFront>>();
@@ -294,8 +297,8 @@ export class Host {
   }
 
   /**
-   * Removes deleted members from the cluster. In unattended mode it also approves those that join on this host. It
-   * never approves one on another host, because a hostile server could name an HSM of its own.
+   * Removes deleted members from the cluster. In unattended mode it also approves those that join on this
+   * host. It never approves one on another host, because a hostile server could name an HSM of its own.
    */
   async #updateMembers(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     const known = hsm.described;
@@ -312,7 +315,9 @@ export class Host {
     }
   }
 
-  /** Whether an active member or a backup has every key of the HSM. A backup counts if nothing changed since. */
+  /**
+   * Whether an active member or a backup has every key of the HSM. A backup counts if nothing changed since.
+   */
   #hasReplica(hsm: HostedHsm, members: readonly HostedHsm[]): boolean {
     const { changes, saved } = hsm.status();
     return (
@@ -321,7 +326,9 @@ export class Host {
   }
 }
 
-/** A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status. */
+/**
+ * A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status.
+ */
 function sendStatus(node: HsmLink<typeof toFront>, hsm: HostedHsm): void {
   node.call('status', hsm.status()).catch(() => node.close());
 }

@@ -77,7 +77,9 @@ export class HsmHosts {
     if (wasConnected) this.#events?.lost(host.options.account);
   }
 
-  /** Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that. */
+  /**
+   * Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that.
+   */
   lead(term: Term | undefined): void {
     this.#term = term;
     for (const host of this.remote) this.#claim(host);
@@ -90,7 +92,9 @@ export class HsmHosts {
     );
   }
 
-  /** Whether an IP address is this node's, or one that the settings give a host. Their names are not resolved. */
+  /**
+   * Whether an IP address is this node's, or one that the settings give a host. Their names are not resolved.
+   */
   isServerAddress(address: string): boolean {
     return (
       isOwnAddress(address) || this.#all.some(({ machine, options }) => machine === address && !options.added)
@@ -109,7 +113,10 @@ export class HsmHosts {
     );
   }
 
-  /** Returns the host at a location, if it is connected or local. If two hosts state one id, neither is trusted. */
+  /**
+   * Returns the host at a location, if it is connected or local. If two hosts state one id, neither is
+   * trusted.
+   */
   find({ account, machine }: Location): HostClient | undefined {
     if (machine === undefined) return this.local;
     if (this.givenUp.has(machine)) return undefined;
@@ -131,7 +138,10 @@ export class HsmHosts {
     return this.callAt(this.#locations.get(request.hsmId), name, request);
   }
 
-  /** Rejects with HsmError: `unavailable` if the host is not connected, or if a change is requested outside a term. */
+  /**
+   * Rejects with HsmError: `unavailable` if the host is not connected, or if a change is requested outside a
+   * term.
+   */
   async callAt<N extends HostMessageName>(
     location: Location | undefined,
     name: N,

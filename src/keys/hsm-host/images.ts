@@ -1,6 +1,7 @@
 /**
- * The images that a host makes for the server's repository (docs/internals/formats/hsm-image.md). The server may be
- * hostile, so only the host's own settings decide whether an image leaves the machine, and who can decrypt it.
+ * The images that a host makes for the server's repository (docs/internals/formats/hsm-image.md). The server
+ * may be hostile, so only the host's own settings decide whether an image leaves the machine, and who can
+ * decrypt it.
  */
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -54,9 +55,10 @@ export class Images {
   }
 
   /**
-   * If the target is a folder, durably replaces the file of the backup's cluster there. The server chooses the ids of
-   * clusters, and could create an empty one under the id of another. It cannot give that one the other's first
-   * certificate, so a file is replaced only by a backup with the same certificate. Rejects with HsmError `refused` if not.
+   * If the target is a folder, durably replaces the file of the backup's cluster there. The server chooses
+   * the ids of clusters, and could create an empty one under the id of another. It cannot give that one the
+   * other's first certificate, so a file is replaced only by a backup with the same certificate. Rejects with
+   * HsmError `refused` if not.
    */
   async copyToFolder(backup: Buffer): Promise<void> {
     if (this.#target.kind !== 'folder') return;

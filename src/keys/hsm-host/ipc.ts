@@ -1,4 +1,7 @@
-/** The messages between the host of the HSMs and the process that started it, over IPC. None carries key bytes. */
+/**
+ * The messages between the host of the HSMs and the process that started it, over IPC. None carries key
+ * bytes.
+ */
 
 /**
  * Messages to the host.

@@ -1,6 +1,7 @@
 /**
- * A host keeps the last commit that its nodes have seen. Nodes on a copy of the database have the same identity and key,
- * but lack that commit, so they stay away (docs/internals/formats/hsm-host.md, "The last commit").
+ * A host keeps the last commit that its nodes have seen. Nodes on a copy of the database have the same
+ * identity and key, but lack that commit, so they stay away (docs/internals/formats/hsm-host.md, "The last
+ * commit").
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
@@ -9,7 +10,10 @@ import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 /** The node's side. A commit is one line, which the host does not parse. */
 export interface Commits {
   readonly lastLine: string;
-  /** Whether the host at this address names a commit that this database should have, but does not. Rejects with StoreError. */
+  /**
+   * Whether the host at this address names a commit that this database should have, but does not. Rejects
+   * with StoreError.
+   */
   lacks(line: string, address: string): Promise<boolean>;
 }
 
@@ -37,7 +41,10 @@ export async function exchangeCommit(host: Socket, address: string, commits: Com
   }
 }
 
-/** The host's side. A file that cannot be read or written must not keep nodes away, so the host then knows no commit. */
+/**
+ * The host's side. A file that cannot be read or written must not keep nodes away, so the host then knows no
+ * commit.
+ */
 export class LastCommit {
   readonly #file: string;
   readonly #access = new TaskQueue();

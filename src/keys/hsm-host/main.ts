@@ -1,7 +1,7 @@
 /**
- * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox forbids,
- * and passes them the descriptors and sockets. It holds no key. Its argument is the data folder. On a machine of its
- * own, the variable MACHINE has its settings as JSON.
+ * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox
+ * forbids, and passes them the descriptors and sockets. It holds no key. Its argument is the data folder. On
+ * a machine of its own, the variable MACHINE has its settings as JSON.
  */
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../base/wire/parent.ts';

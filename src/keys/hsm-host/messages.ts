@@ -1,7 +1,7 @@
 /**
- * Every message between a server and its HSM host, defined once for both (base/wire/link.ts). The host manages files
- * and processes, but the list of HSMs is in the server's database, so the server repeats its `run` requests on each new
- * connection. No message contains key material in the clear.
+ * Every message between a server and its HSM host, defined once for both (base/wire/link.ts). The host
+ * manages files and processes, but the list of HSMs is in the server's database, so the server repeats its
+ * `run` requests on each new connection. No message contains key material in the clear.
  */
 
 import { isNetwork } from '../../base/net/trusted-proxies.ts';
@@ -25,8 +25,8 @@ import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messa
 import { backupTargets } from './backup-target.ts';
 
 /**
- * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and
- * hostile.
+ * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine,
+ * and hostile.
  */
 const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> => {
   const form = /^([a-z]+)-[2-7a-zA-Z]{11,16}$/;
@@ -57,8 +57,8 @@ const backup = { backupId: id('backup') } as const;
 
 /**
  * The status of an HSM.
- * - `running`: the HSM has reported its state. `state`, `mode` (indices into hsmStates and modes) and the following
- *   fields come from its last report.
+ * - `running`: the HSM has reported its state. `state`, `mode` (indices into hsmStates and modes) and the
+ *   following fields come from its last report.
  * - `problem`: a failure on the host's side, as a message for the tenant; empty if there is none.
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
@@ -92,7 +92,9 @@ const status = {
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;
 
-/** The listener of another host, and the pre-shared key for one pair of HSMs (preshared-key.ts, `peerKey`). */
+/**
+ * The listener of another host, and the pre-shared key for one pair of HSMs (preshared-key.ts, `peerKey`).
+ */
 const route = struct({ host: text, port, key: bytes });
 export type PeerRoute = FieldType<typeof route>;
 
@@ -103,16 +105,19 @@ export const toHost = {
    * - `bootstrap` and `mode` index bootstraps and modes. They apply only if the store is empty.
    * - `family` selects the host secret.
    * - `members`: the HSMs of the cluster on this host, including this one.
-   * - `peers`: those on other hosts, with the number of changes that each has made, or 0 if that is unknown. Of two
-   *   HSMs, the one with a `route` connects.
+   * - `peers`: those on other hosts, with the number of changes that each has made, or 0 if that is unknown.
+   *   Of two HSMs, the one with a `route` connects.
    * - `removed`: members that were deleted. They are named, because an outdated request lacks new members.
    * - `clientNetworks`: the networks from which clients may connect. Empty means all.
-   * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new ones.
+   * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new
+   *   ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
-   * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON of its
-   *   entry in the server's setting `devices`. A host on another machine ignores that, and has its own setting.
-   * - `limit`: present if the account has a storage limit. The HSM's files grow only by a daily allowance while that
-   *   `isReached`. With `isShare`, so do they while the account's HSMs exceed the default share of this host's disk.
+   * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON
+   *   of its entry in the server's setting `devices`. A host on another machine ignores that, and has its own
+   *   setting.
+   * - `limit`: present if the account has a storage limit. The HSM's files grow only by a daily allowance
+   *   while that `isReached`. With `isShare`, so do they while the account's HSMs exceed the default share of
+   *   this host's disk.
    */
   run: define(
     1,
@@ -142,8 +147,8 @@ export const toHost = {
   /** Ends the HSM's process, then overwrites and removes its files. Succeeds if that was done before. */
   remove: define(4, struct(hsm), empty),
   /**
-   * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is true if the
-   * host secret can open it too.
+   * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is
+   * true if the host secret can open it too.
    */
   backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
   /** Succeeds if the backup was removed before. */
@@ -154,22 +159,27 @@ export const toHost = {
   exportsRecorded: define(14, struct({ ...hsm, ids: list(text) }), empty),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),
-  /** Makes this connection the only one on which `leaderMessages` are accepted. See `HostClient.callAsLeader`. */
+  /**
+   * Makes this connection the only one on which `leaderMessages` are accepted. See `HostClient.callAsLeader`.
+   */
   claim: define(10, empty, empty),
   /** Requests a `status` message now, if the host runs the HSM. */
   report: define(11, struct(hsm), empty),
   hasBackup: define(12, struct(backup), struct({ exists: flag })),
   /** Durably copies the file of the backup `sourceId` on this host. `not-found`: it has no such file. */
   copyBackup: define(13, struct({ ...backup, sourceId: id('backup') }), empty),
-  /** Disconnects and refuses the clients of all HSMs, also of later ones, or ends that. Only a local host gets it. */
+  /**
+   * Disconnects and refuses the clients of all HSMs, also of later ones, or ends that. Only a local host gets
+   * it.
+   */
   pauseClients: define(15, struct({ isPaused: flag }), empty),
 
   // The following messages exist from version 4 on. An earlier host closes the connection if it gets one.
   /** `kind` indexes backupTargets. `recipient` is the public half of the recovery key, or empty. */
   backupTarget: define(16, empty, target),
   /**
-   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's last one. `size` and
-   * `sha256` describe what the server gets. `not-allowed`: the host has no target.
+   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's last one.
+   * `size` and `sha256` describe what the server gets. `not-allowed`: the host has no target.
    */
   makeImage: define(17, struct(hsm), struct({ size: imageSize, sha256, keys: u32, hostOpens: flag })),
   /** Returns the next part of the image. The host forgets the image after its last part. */
@@ -181,7 +191,10 @@ export const toHost = {
   writeBackup: define(19, struct({ ...backup, size: imageSize, offset: u32, part: bytes }), empty),
 } as const;
 
-/** The requests that change something. They fail with `not-allowed` unless the connection made the latest `claim`. */
+/**
+ * The requests that change something. They fail with `not-allowed` unless the connection made the latest
+ * `claim`.
+ */
 export const leaderMessages: readonly (keyof typeof toHost)[] = [
   'run',
   'initialize',

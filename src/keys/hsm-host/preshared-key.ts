@@ -1,7 +1,7 @@
 /**
- * The pre-shared key of a server and a host of HSMs or volumes on another machine. Both authenticate with it in TLS 1.3
- * (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It opens no HSM
- * (docs/internals/formats/hsm-host.md).
+ * The pre-shared key of a server and a host of HSMs or volumes on another machine. Both authenticate with it
+ * in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It
+ * opens no HSM (docs/internals/formats/hsm-host.md).
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -11,7 +11,9 @@ import { deriveBlocks } from '../../base/crypto/kdf.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 
-/** These values tell the two kinds of host apart, so that neither a key file nor an address fits the other. */
+/**
+ * These values tell the two kinds of host apart, so that neither a key file nor an address fits the other.
+ */
 export interface HostKind {
   /** The command that runs it, with a hyphen between its words. */
   readonly command: string;
@@ -28,14 +30,19 @@ export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 4
 /** Returns the ALPN name of a version of the messages. */
 export const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
 
-/** Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one identity. */
+/**
+ * Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one
+ * identity.
+ */
 export const serverIdentity = (name: string): string =>
   `lockholm-server/${createHash('sha256').update(name).digest('hex').slice(0, 16)}`;
 /** Whether the text has the format that `serverIdentity` returns. */
 export const isServerIdentity = (identity: string): boolean =>
   /^lockholm-server\/[0-9a-f]{16}$/.test(identity);
 
-/** Returns the PSK identity with which another host connects the HSM `from` to the HSM `hsmId` of this one. */
+/**
+ * Returns the PSK identity with which another host connects the HSM `from` to the HSM `hsmId` of this one.
+ */
 export const peerIdentity = (hsmId: string, from: string): string => `lockholm-peer/${hsmId}/${from}`;
 
 /** Reverses `peerIdentity`. Returns undefined for any other text. */
@@ -44,11 +51,16 @@ export function parsePeerIdentity(identity: string): { hsmId: string; from: stri
   return hsmId === undefined || from === undefined ? undefined : { hsmId, from };
 }
 
-/** Derives the key of a peer identity from a host's key. The server gives it to the other host, which gains nothing else. */
+/**
+ * Derives the key of a peer identity from a host's key. The server gives it to the other host, which gains
+ * nothing else.
+ */
 export const peerKey = (hostKey: Buffer, identity: string): Buffer =>
   deriveBlocks(hostKey, 'lockholm/hsm-peer/1', createHash('sha256').update(identity).digest(), 1);
 
-/** The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts. */
+/**
+ * The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts.
+ */
 export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
@@ -83,8 +95,8 @@ export function connectToHost(
   });
   socket.once('secureConnect', () => {
     clearTimeout(timeout);
-    // A peer may ignore the key and send any trusted certificate (RFC 8446, section 4.2.11). OpenSSL reports a
-    // handshake that used the key as a resumed session.
+    // A peer may ignore the key and send any trusted certificate (RFC 8446, section 4.2.11). OpenSSL reports
+    // a handshake that used the key as a resumed session.
     if (socket.isSessionReused()) resolve(keepAlive(socket));
     else socket.destroy(new Error('it sent a certificate instead of using the key'));
   });
@@ -116,7 +128,9 @@ const OTHERS = 0o077;
 export const createPresharedKey = (path: string, { command } = HSM_HOST): Promise<void> =>
   replaceFileDurably(path, `lockholm-${command}-key-v1 ${randomBytes(KEY_BYTES).toString('hex')}\n`, 0o600);
 
-/** Returns the key. Rejects, with advice for the operator, if the file is unreadable, damaged or not private. */
+/**
+ * Returns the key. Rejects, with advice for the operator, if the file is unreadable, damaged or not private.
+ */
 export async function readPresharedKey(path: string, { command, noun } = HSM_HOST): Promise<Buffer> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
     (error) => {

@@ -50,13 +50,18 @@ export class RemoteHost {
     this.#options = options;
   }
 
-  /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. A node gives `commits`. Never throws. */
+  /**
+   * Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. A node gives
+   * `commits`. Never throws.
+   */
   dial(host: Client, identity: string, commits?: Commits): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);
     setTimeout(() => void this.#try(host, identity, commits), wait).unref();
   }
 
-  /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key was read. */
+  /**
+   * Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key was read.
+   */
   route(hsmId: string, from: string): PeerRoute | undefined {
     const { address, peerAddress = address } = this.#options;
     return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };

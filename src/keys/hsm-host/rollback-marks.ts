@@ -1,6 +1,7 @@
 /**
- * Rollback marks: how many records each HSM had stored when it last reported. If its files are replaced by older
- * copies, the HSM has fewer records than its mark, and refuses to start (docs/internals/formats/hsm-host.md).
+ * Rollback marks: how many records each HSM had stored when it last reported. If its files are replaced by
+ * older copies, the HSM has fewer records than its mark, and refuses to start
+ * (docs/internals/formats/hsm-host.md).
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +31,9 @@ export class RollbackMarks {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
   }
 
-  /** Returns the HSM's mark, which is all zeros if there is none. Throws if its file is unreadable or damaged. */
+  /**
+   * Returns the HSM's mark, which is all zeros if there is none. Throws if its file is unreadable or damaged.
+   */
   get(hsmId: string): StoredMark {
     const known = this.#known.get(hsmId) ?? this.#read(hsmId);
     this.#known.set(hsmId, known);
@@ -76,7 +79,10 @@ const FORM = /^lockholm-hsm-mark-v1 (\d+) ([0-9a-f]{32}) (\d+) (\d+)\n$/;
 const encode = ({ records, tag, changes, saved }: StoredMark): string =>
   `lockholm-hsm-mark-v1 ${records} ${Buffer.from(tag).toString('hex')} ${changes} ${saved}\n`;
 
-/** Writes a private file durably. Rejects with HsmError `full`, so that the HSM refuses the change that needs it. */
+/**
+ * Writes a private file durably. Rejects with HsmError `full`, so that the HSM refuses the change that needs
+ * it.
+ */
 export async function writeHsmFile(path: string, content: Uint8Array | string): Promise<void> {
   try {
     await replaceFileDurably(path, content, 0o600);

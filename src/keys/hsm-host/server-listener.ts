@@ -35,7 +35,10 @@ export interface ServerListenerOptions {
   readonly connectPeer?: (hsmId: string, from: string) => Promise<Socket | undefined>;
 }
 
-/** Accepts every node of the first server that has the pre-shared key, and other hosts that have a key derived from it. */
+/**
+ * Accepts every node of the first server that has the pre-shared key, and other hosts that have a key derived
+ * from it.
+ */
 export class ServerListener {
   readonly #options: ServerListenerOptions;
   readonly #listener: Server;
@@ -46,7 +49,10 @@ export class ServerListener {
   readonly #waiting = new Set<TLSSocket>();
   /** The identity of the first server. Others are refused, because two servers must not run the same HSMs. */
   #owner: string | undefined;
-  /** Connections of other hosts, keyed by identity. A new one replaces the last, so that one key costs one socket. */
+  /**
+   * Connections of other hosts, keyed by identity. A new one replaces the last, so that one key costs one
+   * socket.
+   */
   readonly #peers = new Map<string, TLSSocket>();
 
   constructor(options: ServerListenerOptions) {
@@ -160,7 +166,10 @@ export class ServerListener {
     else splice(peer, pair);
   }
 
-  /** Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the disk. */
+  /**
+   * Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the
+   * disk.
+   */
   #reportRefusal(reason: string, from = ''): void {
     this.#refused += 1;
     if (this.#refused > 1) return;

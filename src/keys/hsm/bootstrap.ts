@@ -1,6 +1,6 @@
 /**
- * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup. Initialization and
- * activation also rewrite it.
+ * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup.
+ * Initialization and activation also rewrite it.
  */
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
@@ -19,8 +19,8 @@ type NewCluster = ValueOf<'cluster'>;
 type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;
 
 /**
- * Returns a function that wraps a key for each credential that may open it: the valid unlock codes, and the host secret
- * if the cluster is unattended or not yet activated.
+ * Returns a function that wraps a key for each credential that may open it: the valid unlock codes, and the
+ * host secret if the cluster is unattended or not yet activated.
  */
 export const wrapsFor =
   ({ unlockKey, formerUnlockKey, mode }: NewCluster, hostSecret: KeyObject) =>
@@ -49,8 +49,8 @@ const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<Facts,
 });
 
 /**
- * Rewrites the store if the cluster's credentials, key or certificate have changed. A new tamper answer only updates the superblock.
- * Returns whether the HSM has new certificates.
+ * Rewrites the store if the cluster's credentials, key or certificate have changed. A new tamper answer only
+ * updates the superblock. Returns whether the HSM has new certificates.
  */
 export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject): boolean {
   const {
@@ -70,7 +70,10 @@ export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject
   return false;
 }
 
-/** Issues this HSM's certificates after a renewal, or under a new cluster key. The rewrite destroys a former key. */
+/**
+ * Issues this HSM's certificates after a renewal, or under a new cluster key. The rewrite destroys a former
+ * key.
+ */
 function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, hostSecret: KeyObject): void {
   draftIdentity(vault, ids, cluster, identity.key);
   try {
@@ -82,7 +85,9 @@ function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, ho
   }
 }
 
-/** Creates the key and certificate that authenticate a locked HSM. The key is encrypted under the host secret. */
+/**
+ * Creates the key and certificate that authenticate a locked HSM. The key is encrypted under the host secret.
+ */
 function createLockedIdentity(ids: HsmIds, cluster: NewCluster, hostSecret: KeyObject): Locked {
   const key = newKey();
   return {
@@ -115,7 +120,10 @@ export function createCluster(vault: Vault, ids: HsmIds, mode: number, hostSecre
   vault.rewrite(factsFor(ids, cluster, locked), wrapsFor(cluster, hostSecret));
 }
 
-/** Stores the cluster's certificate. Throws `refused` unless it matches the cluster's key and the trust anchor. */
+/**
+ * Stores the cluster's certificate. Throws `refused` unless it matches the cluster's key and the trust
+ * anchor.
+ */
 export function initialize(
   hsm: UnlockedHsm,
   certificate: string,
@@ -141,8 +149,8 @@ export function initialize(
 }
 
 /**
- * Creates the first administrator and returns the new unlock code. It also replaces this HSM's secrets and the
- * cluster's key, because the host secret could open them until now.
+ * Creates the first administrator and returns the new unlock code. It also replaces this HSM's secrets and
+ * the cluster's key, because the host secret could open them until now.
  */
 export async function activate(
   hsm: UnlockedHsm,
@@ -179,7 +187,10 @@ export async function activate(
   return code;
 }
 
-/** Creates the store from the objects that a member sent. Throws `refused` unless the cluster approved this HSM. */
+/**
+ * Creates the store from the objects that a member sent. Throws `refused` unless the cluster approved this
+ * HSM.
+ */
 export function joinCluster(
   vault: Vault,
   ids: HsmIds,
@@ -207,8 +218,8 @@ export function joinCluster(
 }
 
 /**
- * Creates the store from the objects of a backup, with this HSM as the only member. Calls `load` once the objects are
- * in the vault. Throws `refused` if the backup contains no cluster.
+ * Creates the store from the objects of a backup, with this HSM as the only member. Calls `load` once the
+ * objects are in the vault. Throws `refused` if the backup contains no cluster.
  */
 export function restoreFromBackup(
   vault: Vault,

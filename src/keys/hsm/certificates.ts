@@ -1,6 +1,7 @@
 /**
- * The cluster's signing request and the certificates of HSMs (docs/internals/formats/hsm-protocol.md, "Who an HSM is"). A
- * library encodes PKCS #10 and X.509; the signatures are ECDSA P-256 with SHA-256 (RFC 5758, section 3.2).
+ * The cluster's signing request and the certificates of HSMs (docs/internals/formats/hsm-protocol.md, "Who an
+ * HSM is"). A library encodes PKCS #10 and X.509; the signatures are ECDSA P-256 with SHA-256 (RFC 5758,
+ * section 3.2).
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
@@ -43,7 +44,10 @@ export const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: '
 export const spkiOfKey = (key: KeyObject): Buffer =>
   createPublicKey(key).export({ type: 'spki', format: 'der' });
 
-/** Returns a signing function. Messages MUST have a domain-separation prefix: the key also signs TLS handshakes. */
+/**
+ * Returns a signing function. Messages MUST have a domain-separation prefix: the key also signs TLS
+ * handshakes.
+ */
 export const signWith =
   (key: KeyObject) =>
   (message: Buffer): Buffer =>
@@ -134,8 +138,9 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
 }
 
 /**
- * Returns the certificates without any text around them. Throws `refused` unless both are valid now, and the CA has
- * certified the key and the subject of `first`, the certificate with which the cluster was initialized.
+ * Returns the certificates without any text around them. Throws `refused` unless both are valid now, and the
+ * CA has certified the key and the subject of `first`, the certificate with which the cluster was
+ * initialized.
  */
 export function checkRenewal(first: string, given: Certification): Certification {
   const refuse = (message: string): HsmError => new HsmError('refused', message);
@@ -159,8 +164,8 @@ export function checkRenewal(first: string, given: Certification): Certification
 }
 
 /**
- * Throws unless a client would find `cluster` in a handshake, as the issuer of the certificates that were issued under
- * `first`. Otherwise no client could connect again, not even to replace it.
+ * Throws unless a client would find `cluster` in a handshake, as the issuer of the certificates that were
+ * issued under `first`. Otherwise no client could connect again, not even to replace it.
  */
 function requireUsableInTls(first: string, cluster: X509Certificate): void {
   const key = newKey();

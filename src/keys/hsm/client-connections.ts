@@ -75,7 +75,9 @@ const byCode: ReadonlyMap<number, MessageName> = new Map(
   Object.entries(messages).map(([name, { code }]) => [code, name as MessageName]),
 );
 
-/** Serves the sockets that the host accepts: limits their number, authorizes each request and dispatches it. */
+/**
+ * Serves the sockets that the host accepts: limits their number, authorizes each request and dispatches it.
+ */
 export class ClientConnections {
   readonly #machine: HsmStateMachine;
   readonly #log: Log;
@@ -98,8 +100,8 @@ export class ClientConnections {
   }
 
   /**
-   * Must be called after each state change, which may change the TLS identity. If the HSM is halted or zeroized, closes
-   * all connections.
+   * Must be called after each state change, which may change the TLS identity. If the HSM is halted or
+   * zeroized, closes all connections.
    */
   refresh(): void {
     this.#tls = undefined;
@@ -237,7 +239,10 @@ export class ClientConnections {
     );
   }
 
-  /** Throws `state` or `not-allowed` unless the HSM's state, the connection and the user's role allow the message. */
+  /**
+   * Throws `state` or `not-allowed` unless the HSM's state, the connection and the user's role allow the
+   * message.
+   */
   #admit(name: MessageName | undefined, use: TlsIdentity['use'], session: Session | undefined): void {
     if (name === undefined) return;
     const { who, when } = messages[name];
@@ -288,7 +293,10 @@ export class ClientConnections {
     return session;
   }
 
-  /** Returns the handlers that require a login. Operations that are audited on success are also audited on failure. */
+  /**
+   * Returns the handlers that require a login. Operations that are audited on success are also audited on
+   * failure.
+   */
   #afterLogin(loggedIn: () => Session): Pick<Handlers<typeof messages>, AfterLogin> {
     const handlers: Record<string, (request: unknown) => unknown> = {};
     for (const name of byCode.values()) {

@@ -31,7 +31,10 @@ export const certify = (
   hsmCertificate(key, ids, use, cluster.key, keyCertificates(cluster), cluster.renewal) +
   successionOf(cluster);
 
-/** Returns the certificates that clients see. The first ones stay in the cluster object, and name the family in backups. */
+/**
+ * Returns the certificates that clients see. The first ones stay in the cluster object, and name the family
+ * in backups.
+ */
 export const certificationOf = (cluster: ClusterIdentity): Certification => cluster.renewal ?? cluster;
 
 /** Whether a result of `certify` is from the cluster's present key and certificate. */
@@ -43,7 +46,10 @@ export function isCurrent(chain: string, cluster: ClusterIdentity): boolean {
   );
 }
 
-/** Returns the members of the cluster object that replace its key. Throws `refused` if the chain is at its limit. */
+/**
+ * Returns the members of the cluster object that replace its key. Throws `refused` if the chain is at its
+ * limit.
+ */
 export function newClusterKey(
   cluster: ClusterIdentity,
   members: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The states of an HSM (protocol/values.ts, hsmStates) and the data it holds in each. Only `open` holds keys, so
- * leaving it drops them.
+ * The states of an HSM (protocol/values.ts, hsmStates) and the data it holds in each. Only `open` holds keys,
+ * so leaving it drops them.
  */
 import type { Socket } from 'node:net';
 import type { HostRequest, RollbackMark } from './client/host-link.ts';

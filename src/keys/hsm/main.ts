@@ -1,6 +1,6 @@
 /**
- * A virtual HSM. Its host starts it in the sandbox of base/processes/sandbox.ts with the descriptors of protocol/ipc.ts.
- * Once all code is loaded, the HSM gives up reading files too.
+ * A virtual HSM. Its host starts it in the sandbox of base/processes/sandbox.ts with the descriptors of
+ * protocol/ipc.ts. Once all code is loaded, the HSM gives up reading files too.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';

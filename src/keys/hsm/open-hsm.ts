@@ -18,7 +18,10 @@ export interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'pee
   readonly device: DeviceHooks;
 }
 
-/** Creates the services that operations use, and starts signing the audit log. The vault must already be loaded. */
+/**
+ * Creates the services that operations use, and starts signing the audit log. The vault must already be
+ * loaded.
+ */
 export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
   const { audit, peers, sessions } = parts;
   const rollbackMark = new RollbackMarkWriter(

@@ -1,10 +1,13 @@
 /**
- * The rollback mark that the host stores for this HSM: the number of records in its log. If the store is replaced by an
- * older copy, the next start finds fewer records than the mark.
+ * The rollback mark that the host stores for this HSM: the number of records in its log. If the store is
+ * replaced by an older copy, the next start finds fewer records than the mark.
  */
 import type { RollbackMark } from './client/host-link.ts';
 
-/** Sends marks to the host one at a time. Each covers all earlier records, so concurrent commits can share one. */
+/**
+ * Sends marks to the host one at a time. Each covers all earlier records, so concurrent commits can share
+ * one.
+ */
 export class RollbackMarkWriter {
   readonly #current: () => RollbackMark;
   readonly #send: (mark: RollbackMark) => Promise<unknown>;

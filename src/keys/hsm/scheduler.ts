@@ -1,12 +1,15 @@
 /**
- * Runs the requests of applications in short slices, so that key stores are served between them. While a key store is
- * busy, applications get a fifth of the main thread. Sessions take turns.
+ * Runs the requests of applications in short slices, so that key stores are served between them. While a key
+ * store is busy, applications get a fifth of the main thread. Sessions take turns.
  */
 import { RoundRobin } from '../../base/scheduling/fair-queue.ts';
 import { HsmError } from './protocol/errors.ts';
 
 const SLICE_MS = 1;
-/** A key store is busy if it made a whole batch of calls within this time. Fewer calls do not slow applications down. */
+/**
+ * A key store is busy if it made a whole batch of calls within this time. Fewer calls do not slow
+ * applications down.
+ */
 const BUSY_MS = 250;
 const BATCH = 32;
 const SHARE = 1 / 5;
@@ -37,7 +40,10 @@ export class Scheduler {
     this.#batchBegan = performance.now();
   }
 
-  /** Calls `work` in the session's turn with a copy of the request, which is erased when it has settled. Rejects with `busy`. */
+  /**
+   * Calls `work` in the session's turn with a copy of the request, which is erased when it has settled.
+   * Rejects with `busy`.
+   */
   async run<Request>(
     session: object,
     request: Request,

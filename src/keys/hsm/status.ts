@@ -32,7 +32,9 @@ const toRecord = ({ hsm: { vault }, receipts }: Hsm): number =>
   receipts.removable().size +
   [...vault.entries('key')].filter(([, key]) => wasOutside(key)).length;
 
-/** Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory. */
+/**
+ * Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory.
+ */
 export function describe(
   { state, reason, mode, identity, exports }: MachineStatus,
   { open, deviceProblem, facts, parts }: StatusSources,

@@ -1,4 +1,7 @@
-/** The key and certificates that authenticate an HSM to its clients, depending on the keys that it has in memory. */
+/**
+ * The key and certificates that authenticate an HSM to its clients, depending on the keys that it has in
+ * memory.
+ */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from './certificates.ts';
 import { certificationOf } from './cluster-key.ts';

@@ -1,5 +1,6 @@
 /**
- * An HSM whose keys are in memory: the operations work on it. Once nothing refers to it, its keys are gone from memory.
+ * An HSM whose keys are in memory: the operations work on it. Once nothing refers to it, its keys are gone
+ * from memory.
  */
 import type { KeyObject } from 'node:crypto';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
@@ -73,7 +74,8 @@ export class UnlockedHsm {
   }
 
   /**
-   * Makes changes, and resolves when all connected members have stored them. Returns the members that have not.
+   * Makes changes, and resolves when all connected members have stored them. Returns the members that have
+   * not.
    */
   async commit(make: () => void): Promise<readonly string[]> {
     try {

@@ -4,7 +4,8 @@ import type { Result } from './constants.ts';
 /**
  * - `module`: the module cannot be loaded or initialized.
  * - `no-token`: no token, or more than one, has the label.
- * - `wrong-pin`: the token refused the PIN. The caller MUST NOT try it again: devices lock or erase themselves.
+ * - `wrong-pin`: the token refused the PIN. The caller MUST NOT try it again: devices lock or erase
+ *   themselves.
  * - `pin-locked`: the token accepts no PIN, or would lock after one more wrong one. The PIN was not tried.
  * - `key`: a key is ambiguous, or could leave the device.
  * - `failed`: any other failure. The session may be unusable afterwards.

@@ -1,7 +1,8 @@
 /**
- * Loads a PKCS #11 module with `node:ffi`, and lays out its structures for 64-bit Linux and macOS, where CK_ULONG and
- * pointers have 8 bytes. A module is native code that can crash, hang, and read all memory of its process, so only a
- * process that holds no other secret may load one. All calls are synchronous: many modules are not thread-safe.
+ * Loads a PKCS #11 module with `node:ffi`, and lays out its structures for 64-bit Linux and macOS, where
+ * CK_ULONG and pointers have 8 bytes. A module is native code that can crash, hang, and read all memory of
+ * its process, so only a process that holds no other secret may load one. All calls are synchronous: many
+ * modules are not thread-safe.
  */
 import { messageOf } from '../../base/errors.ts';
 import { CKF, resultName } from './constants.ts';
@@ -58,8 +59,8 @@ export function words(...members: readonly (number | Argument)[]): Buffer {
 export const wordAt = (buffer: Buffer, index = 0): bigint => buffer.readBigUInt64LE(index * WORD);
 
 /**
- * Loads and initializes a module. `parameters` is passed in the reserved member of CK_C_INITIALIZE_ARGS, where NSS
- * expects its settings. Throws Pkcs11Error `module`.
+ * Loads and initializes a module. `parameters` is passed in the reserved member of CK_C_INITIALIZE_ARGS,
+ * where NSS expects its settings. Throws Pkcs11Error `module`.
  */
 export function loadModule(path: string, parameters?: string): Module {
   try {

@@ -36,7 +36,9 @@ export class TokenSession {
     this.#generatesIv = generatesIv;
   }
 
-  /** Finds the AES key with this label. Throws `key` if there are several, or if the key was ever extractable. */
+  /**
+   * Finds the AES key with this label. Throws `key` if there are several, or if the key was ever extractable.
+   */
   findKey(label: string): KeyHandle | undefined {
     const { C_FindObjectsInit, C_FindObjects, C_FindObjectsFinal } = this.#module;
     const found = words(0, 0);
@@ -51,7 +53,10 @@ export class TokenSession {
     return wordAt(found);
   }
 
-  /** Generates and stores an AES-256 key that can only encrypt and decrypt. Throws `key` if it could leave the token. */
+  /**
+   * Generates and stores an AES-256 key that can only encrypt and decrypt. Throws `key` if it could leave the
+   * token.
+   */
   generateKey(label: string): KeyHandle {
     const uses = {
       ENCRYPT: true,
@@ -84,7 +89,10 @@ export class TokenSession {
     return out;
   }
 
-  /** Returns IV (12 bytes) || ciphertext || tag (16 bytes). Neither input may be empty: SoftHSM 2.6 fails on that. */
+  /**
+   * Returns IV (12 bytes) || ciphertext || tag (16 bytes). Neither input may be empty: SoftHSM 2.6 fails on
+   * that.
+   */
   encrypt(key: KeyHandle, plaintext: Uint8Array, aad: Uint8Array): Buffer {
     if (this.#generatesIv) this.#iv.fill(0);
     else this.#iv.write(this.#nextIv(), 'hex');
@@ -96,14 +104,18 @@ export class TokenSession {
     return Buffer.concat([this.#iv, sealed]);
   }
 
-  /** Decrypts the result of `encrypt`. Returns undefined if it does not authenticate. The caller erases the result. */
+  /**
+   * Decrypts the result of `encrypt`. Returns undefined if it does not authenticate. The caller erases the
+   * result.
+   */
   decrypt(key: KeyHandle, sealed: Uint8Array, aad: Uint8Array): Buffer | undefined {
     if (sealed.length <= GCM_NONCE_SIZE + GCM_TAG_SIZE) return undefined;
     try {
       return this.#decrypt(key, sealed, aad);
     } catch (error) {
       if (!(error instanceof Pkcs11Error)) throw error;
-      // SoftHSM 2.6 reports a wrong tag as a general error. If the key still works, the ciphertext was at fault.
+      // SoftHSM 2.6 reports a wrong tag as a general error. If the key still works, the ciphertext was at
+      // fault.
       if (!notAuthentic.includes(error.result)) this.probe(key);
       return undefined;
     }
@@ -125,8 +137,9 @@ export class TokenSession {
   }
 
   /**
-   * Runs AES-GCM on the IV in `#iv`. Returns the output, which is valid until the next call. Inputs are copied into
-   * memory that is kept, because allocating structures for each call costs as much as SoftHSM takes to encrypt.
+   * Runs AES-GCM on the IV in `#iv`. Returns the output, which is valid until the next call. Inputs are
+   * copied into memory that is kept, because allocating structures for each call costs as much as SoftHSM
+   * takes to encrypt.
    */
   #gcm(direction: 'Encrypt' | 'Decrypt', key: KeyHandle, input: Uint8Array, aad: Uint8Array): Buffer {
     if (aad.length === 0 || input.length === 0)
@@ -151,8 +164,8 @@ export class TokenSession {
   }
 
   /**
-   * IVs count up from a random start (SP 800-38D, section 8.2.2). Two sessions collide only if their ranges overlap,
-   * which is far less likely than a collision among as many independent random IVs.
+   * IVs count up from a random start (SP 800-38D, section 8.2.2). Two sessions collide only if their ranges
+   * overlap, which is far less likely than a collision among as many independent random IVs.
    */
   #nextIv(): string {
     this.#lastIv ??= BigInt(`0x${this.random(GCM_NONCE_SIZE).toString('hex')}`);
@@ -184,7 +197,10 @@ function template(attributes: Attributes): readonly [Buffer, bigint] {
   return [words(...members), BigInt(members.length / 3)];
 }
 
-/** Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, and buffers of `size` bytes. */
+/**
+ * Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, and buffers of `size`
+ * bytes.
+ */
 function gcmMemory(iv: Buffer, size: number) {
   const associated = Buffer.alloc(size);
   const out = Buffer.alloc(size);

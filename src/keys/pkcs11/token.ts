@@ -29,7 +29,9 @@ export interface TokenInfo {
 /** CK_TOKEN_INFO has 208 bytes. */
 const TOKEN_INFO_SIZE = 256;
 const TOKEN_FLAGS = 12;
-/** Any other failure of C_Login may have counted as a wrong PIN, since modules differ in how they report one. */
+/**
+ * Any other failure of C_Login may have counted as a wrong PIN, since modules differ in how they report one.
+ */
 const pinNotChecked: readonly (Result | undefined)[] = [
   'CKR_DEVICE_ERROR',
   'CKR_DEVICE_MEMORY',
@@ -71,7 +73,9 @@ export class Pkcs11Token {
       .map((name) => `CKM_${name}`);
   }
 
-  /** Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`. */
+  /**
+   * Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`.
+   */
   login(pin: Uint8Array): TokenSession {
     const { flags } = this.#describe(this.#slot);
     if ((flags & (CKF.USER_PIN_LOCKED | CKF.USER_PIN_FINAL_TRY)) !== 0)

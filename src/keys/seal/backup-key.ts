@@ -9,8 +9,9 @@ import { type BackupKey, type SealState, slotInWords } from './state.ts';
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /**
- * Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may stay closed.
- * A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default is beside the seal.
+ * Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may
+ * stay closed. A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default
+ * is beside the seal.
  */
 export async function tryToOpen(
   settings: SealFileSettings,

@@ -142,7 +142,10 @@ async function problemOf(
   return openByProgram(seal, slot, settings).then(() => undefined, messageOf);
 }
 
-/** Gives every slot a new key. New shares are encrypted to the same recipients, so no custodian has to be present. */
+/**
+ * Gives every slot a new key. New shares are encrypted to the same recipients, so no custodian has to be
+ * present.
+ */
 async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings): Promise<OpenSeal> {
   const keys = newSealKeys(before);
   const slots: Slot[] = [];

@@ -5,7 +5,10 @@ import { encodeDocument } from './file/document.ts';
 import { checkSealFolder, createSealFile } from './file/file.ts';
 import type { SealFileSettings } from './program.ts';
 
-/** Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in clear. */
+/**
+ * Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in
+ * clear.
+ */
 export async function createSeal(settings: SealFileSettings): Promise<void> {
   const { seal: path, sealCommand, sealPkcs11 } = settings;
   requireSealFolder(path);

@@ -1,7 +1,7 @@
 /**
- * The program of a pkcs11 slot: `device-main.ts <URI> <marker file> [wrapped key]`. It prints the slot's key, which the
- * device unwraps. Without a wrapped key it creates one, and prints that after the key. A module is native code, so it
- * runs in this process, which never has the root key.
+ * The program of a pkcs11 slot: `device-main.ts <URI> <marker file> [wrapped key]`. It prints the slot's key,
+ * which the device unwraps. Without a wrapped key it creates one, and prints that after the key. A module is
+ * native code, so it runs in this process, which never has the root key.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
@@ -16,7 +16,10 @@ const [, , uri = '', marker = '', wrapped] = process.argv;
 const { object, pinFile, ...settings } = assertDefined(parseKeyUri(uri), 'URI');
 const salt = Buffer.from(process.env.SEAL_SALT ?? '', 'base64');
 
-/** Devices lock after a few wrong PINs, so the marker keeps a refused one from being tried after a restart too. */
+/**
+ * Devices lock after a few wrong PINs, so the marker keeps a refused one from being tried after a restart
+ * too.
+ */
 function logIn(token: Pkcs11Token): TokenSession {
   const { ino, mtimeNs } = statSync(pinFile, { bigint: true });
   const version = `${ino} ${mtimeNs}\n`;

@@ -1,8 +1,8 @@
 /**
- * A seal belongs to one server. If a new server adopted the seal of another, as after a mistyped `--data`, a rotation
- * there would replace the file, and the other server could not start again. So each server adds its data folder to a
- * note beside the seal. A first start refuses a seal that is in use. A restored copy may share it, but neither server
- * can rotate it until the other's data is gone.
+ * A seal belongs to one server. If a new server adopted the seal of another, as after a mistyped `--data`, a
+ * rotation there would replace the file, and the other server could not start again. So each server adds its
+ * data folder to a note beside the seal. A first start refuses a seal that is in use. A restored copy may
+ * share it, but neither server can rotate it until the other's data is gone.
  */
 
 import { appendFileSync, existsSync, readFileSync, realpathSync } from 'node:fs';
@@ -46,8 +46,8 @@ export function requireSoleUser(seal: string, data: string): void {
 }
 
 /**
- * Records that a server has data under the seal. A failure does not stop the server: the usual cause is a read-only
- * folder, where no rotation can replace the seal either, and each start tries again.
+ * Records that a server has data under the seal. A failure does not stop the server: the usual cause is a
+ * read-only folder, where no rotation can replace the seal either, and each start tries again.
  */
 export function recordSealUser(seal: string, data: string): void {
   if (dirname(seal) === data || hasData(dirname(seal))) return;

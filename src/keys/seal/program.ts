@@ -55,7 +55,10 @@ function commandOf(
   throw new SealError('unavailable', `the setting seal-${kind} is missing`);
 }
 
-/** Returns the key for a salt. The caller erases it. Rejects with SealError. A denied program is not run again. */
+/**
+ * Returns the key for a salt. The caller erases it. Rejects with SealError. A denied program is not run
+ * again.
+ */
 export async function runSlotProgram(
   slot: Input,
   settings: SealSettings,

@@ -41,7 +41,9 @@ export class ServerSeal {
   readonly #shares = new ShareCollector();
   readonly #problems = new Map<string, string>();
   #loaded: LoadedSeal;
-  /** The keys of a seal without a file slot. With one, they are read from the file whenever they are needed. */
+  /**
+   * The keys of a seal without a file slot. With one, they are read from the file whenever they are needed.
+   */
   #held: SealKeys | undefined;
   /** It is kept, because the front must be able to restart after the seal's file was taken away. */
   #backupKey: BackupKey | undefined;
@@ -239,7 +241,10 @@ export class ServerSeal {
     this.#adopt(keys);
   }
 
-  /** After a rollback, or with new data, the name of the earlier seal may be taken by one that backups still need. */
+  /**
+   * After a rollback, or with new data, the name of the earlier seal may be taken by one that backups still
+   * need.
+   */
   #requireRetirable(): void {
     const path = retiredPath(this.#path, this.#loaded.seal.generation);
     if (existsSync(path) && !hasRootKey(loadSeal(path).seal, this.keys().root))

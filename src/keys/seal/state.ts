@@ -1,4 +1,7 @@
-/** The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens it. */
+/**
+ * The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens
+ * it.
+ */
 import { dirname } from 'node:path';
 import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
 
@@ -33,7 +36,10 @@ export const sealShape = structure(
     RemovedSlots: listOf(formerSlot),
     /** The seals of earlier generations that are still beside this one, or in the data folder. */
     Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
-    /** Other files in the data folder whose names begin with `seal`, such as one that was copied instead of moved. */
+    /**
+     * Other files in the data folder whose names begin with `seal`, such as one that was copied instead of
+     * moved.
+     */
     Copies: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
     /** On a node, the changed seal that the operator has yet to install. */
     Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
@@ -84,7 +90,10 @@ export interface BackupKey {
 /** Only the answer to `backup-key` has the key. */
 export type SealReply = SealState & { readonly BackupKey?: BackupKey };
 
-/** Resolves with the state after the call. Rejects with ServiceError `SealException`, with advice for the operator. */
+/**
+ * Resolves with the state after the call. Rejects with ServiceError `SealException`, with advice for the
+ * operator.
+ */
 export type CallSeal = (request: SealRequest) => Promise<SealReply>;
 
 /** Describes a slot, as in "2 of ana, ben, cho". */
@@ -115,7 +124,10 @@ export function waitingFor({ Slots }: SealState): string {
 /** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
 const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
 
-/** Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that folder. */
+/**
+ * Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that
+ * folder.
+ */
 export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
   dirname(state.Path) === folder
     ? hasKeyInClear(state)
@@ -130,7 +142,10 @@ export const otherSeals = ({ Retired, Copies = [], Next }: SealState): SealState
   ...(Next ? [Next] : []),
 ];
 
-/** Returns the slots that open anything here: the current ones, those removed since the rotation, and those of other files. */
+/**
+ * Returns the slots that open anything here: the current ones, those removed since the rotation, and those of
+ * other files.
+ */
 export const openingSlots = (state: SealState) => [
   ...state.Slots,
   ...state.RemovedSlots.filter((each) => each.Generation === state.Generation),

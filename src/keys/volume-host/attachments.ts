@@ -26,7 +26,9 @@ export class Attachments {
   readonly #current = new Map<string, Attachment>();
   /** The key is the holder's TLS identity. */
   readonly #holders = new Map<string, Holder>();
-  /** One front's `detach` or `revoke` can overtake another's `attach`. The oldest id or identity comes first. */
+  /**
+   * One front's `detach` or `revoke` can overtake another's `attach`. The oldest id or identity comes first.
+   */
   readonly #ended = new Set<string>();
 
   constructor(store: VolumeStore) {

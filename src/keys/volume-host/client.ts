@@ -20,7 +20,10 @@ type Prepare = (id: string, host: VolumeCalls) => Promise<void>;
 export interface RemoteVolumes {
   /** The name or address of the machine. */
   readonly machine: string;
-  /** Rejects, with advice for the operator, if the host with this id must not be used: with VolumeError if that is certain. */
+  /**
+   * Rejects, with advice for the operator, if the host with this id must not be used: with VolumeError if
+   * that is certain.
+   */
   admit(id: string): Promise<void>;
   /** Called with each new reason of `admit`. */
   onRefused(reason: string): void;
@@ -34,7 +37,10 @@ const DEADLINE_MS = 120_000;
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 30_000;
 
-/** Parties take turns at the requests for blocks, which cost the host's time. Other requests never wait behind them. */
+/**
+ * Parties take turns at the requests for blocks, which cost the host's time. Other requests never wait behind
+ * them.
+ */
 const BLOCK_REQUESTS: ReadonlySet<VolumeMessageName> = new Set([
   'listBlocks',
   'listChanges',
@@ -74,12 +80,17 @@ export class VolumeClient {
     return this.#isWanted ? 'connecting' : 'unused';
   }
 
-  /** Calls the listener after each new connection. The host may have restarted, and so lost its attachments. */
+  /**
+   * Calls the listener after each new connection. The host may have restarted, and so lost its attachments.
+   */
   onConnected(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Runs `prepare` on each remote host that connects, before it is admitted. Returns a function that ends that. */
+  /**
+   * Runs `prepare` on each remote host that connects, before it is admitted. Returns a function that ends
+   * that.
+   */
   prepareWith(prepare: Prepare): () => void {
     this.#prepare = prepare;
     return () => {
@@ -113,15 +124,17 @@ export class VolumeClient {
     );
   }
 
-  /** Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
+  /**
+   * Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat.
+   */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
     const link = this.#link ?? (await this.#connected());
     return this.#inTurn(name, () => link.call(name, request));
   }
 
   /**
-   * Like `call`, but resolves with undefined unless `isDue`. The request goes only to a host that was running when
-   * `isDue` began. However long it is delayed, that host remembers every request that has overtaken it.
+   * Like `call`, but resolves with undefined unless `isDue`. The request goes only to a host that was running
+   * when `isDue` began. However long it is delayed, that host remembers every request that has overtaken it.
    */
   async callIf<N extends VolumeMessageName>(
     isDue: () => Promise<boolean>,
@@ -180,7 +193,10 @@ export class VolumeClient {
   }
 }
 
-/** Closes the link as soon as a ping is not answered, or the operator has given the host up through another node. */
+/**
+ * Closes the link as soon as a ping is not answered, or the operator has given the host up through another
+ * node.
+ */
 function ping(link: VolumeLink, remote: RemoteVolumes): void {
   const ask = async (): Promise<void> => {
     const { id } = await link.call('identify', {}, PING_DEADLINE_MS);

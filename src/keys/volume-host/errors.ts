@@ -26,7 +26,10 @@ export class VolumeError extends CodedError<VolumeErrorCode> {
   override readonly name = 'VolumeError';
 }
 
-/** The numbers below 128 are those of the HSMs' errors of the same name (docs/internals/formats/hsm-protocol.md). */
+/**
+ * The numbers below 128 are those of the HSMs' errors of the same name
+ * (docs/internals/formats/hsm-protocol.md).
+ */
 export const volumeErrors: LinkErrors<VolumeErrorCode> = {
   type: VolumeError,
   codes: new Map([

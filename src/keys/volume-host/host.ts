@@ -1,4 +1,7 @@
-/** The volume host: the store, the attachments and the NBD server, behind any number of connections with fronts. */
+/**
+ * The volume host: the store, the attachments and the NBD server, behind any number of connections with
+ * fronts.
+ */
 
 import type { Socket } from 'node:net';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
@@ -29,7 +32,9 @@ export interface VolumeHostOptions {
 }
 
 export interface VolumeHost extends AsyncDisposable {
-  /** Answers the requests of a front until the socket closes. The caller MUST have authenticated the front. */
+  /**
+   * Answers the requests of a front until the socket closes. The caller MUST have authenticated the front.
+   */
   serve(socket: Socket): void;
 }
 

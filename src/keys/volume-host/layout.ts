@@ -16,7 +16,10 @@ export const DATA_KEY_SIZE = 64;
 /** Whether the text can name an image, pool or attachment. Ids become file names. */
 export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
 
-/** The ids of the images that the server makes for itself begin with these: for a backup, and for a legal order. */
+/**
+ * The ids of the images that the server makes for itself begin with these: for a backup, and for a legal
+ * order.
+ */
 export const CAPTURE_PREFIX = 'backup-';
 export const DISCLOSURE_PREFIX = 'read-';
 /** Whether a tenant has asked for the image. */

@@ -1,6 +1,6 @@
 /**
- * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data folder, the
- * host and port for NBD clients, and the exit code of the previous host.
+ * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data
+ * folder, the host and port for NBD clients, and the exit code of the previous host.
  */
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';

@@ -1,4 +1,7 @@
-/** The manifests of captures (docs/internals/formats/volume-capture.md). They are on the host because nodes keep nothing on disk. */
+/**
+ * The manifests of captures (docs/internals/formats/volume-capture.md). They are on the host because nodes
+ * keep nothing on disk.
+ */
 import { constants } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

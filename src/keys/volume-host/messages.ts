@@ -1,9 +1,9 @@
 /**
- * Every message from a front to the volume host (docs/internals/formats/volume.md). An image is the content of a volume or
- * snapshot, and a pool holds the blocks of all images under one data key.
+ * Every message from a front to the volume host (docs/internals/formats/volume.md). An image is the content
+ * of a volume or snapshot, and a pool holds the blocks of all images under one data key.
  *
- * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives. Nothing
- * belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
+ * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives.
+ * Nothing belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
  */
 
 import {
@@ -35,8 +35,9 @@ const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
 /**
- * The account that pays for an image's map and new blocks. If the default share applies to it, `otherBytes` is what else it
- * holds on the host's disk. Without a writer nothing is limited, and only a capture's map is charged, like its source's.
+ * The account that pays for an image's map and new blocks. If the default share applies to it, `otherBytes`
+ * is what else it holds on the host's disk. Without a writer nothing is limited, and only a capture's map is
+ * charged, like its source's.
  */
 const writer = struct({ account: id, otherBytes: optional(u64) });
 export type Writer = FieldType<typeof writer>;
@@ -48,8 +49,8 @@ export const toVolumeHost = {
   /** Creates an empty, writable image. All images of a pool MUST have the same data key, or none. */
   create: define(1, struct({ id, pool: id, size: u64, encrypted: flag }), empty),
   /**
-   * Creates an image that shares the pool and present content of `source`, which may be in use. It needs no key. `size`
-   * defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
+   * Creates an image that shares the pool and present content of `source`, which may be in use. It needs no
+   * key. `size` defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
    */
   clone: define(
     2,
@@ -58,9 +59,15 @@ export const toVolumeHost = {
   ),
   /** Makes an image read-only for good. */
   freeze: define(3, struct({ id }), empty),
-  /** Enlarges a writable image, unless it is that large already. NBD clients see the size when they next connect. */
+  /**
+   * Enlarges a writable image, unless it is that large already. NBD clients see the size when they next
+   * connect.
+   */
   grow: define(4, struct({ id, size: u64 }), empty),
-  /** Ends the attachments of an image, and deletes it, its manifest and the blocks that only it has. It need not exist. */
+  /**
+   * Ends the attachments of an image, and deletes it, its manifest and the blocks that only it has. It need
+   * not exist.
+   */
   remove: define(5, struct({ id }), empty),
   /** `blocks` counts the blocks of the image, and `poolBlocks` the distinct ones of its whole pool. */
   describe: define(
@@ -70,8 +77,8 @@ export const toVolumeHost = {
   ),
 
   /**
-   * Lists mapped blocks from index `from` on. Two blocks of frozen images that have the same pool, index and `version`
-   * have the same stored bytes, even if one image was deleted before the other was made.
+   * Lists mapped blocks from index `from` on. Two blocks of frozen images that have the same pool, index and
+   * `version` have the same stored bytes, even if one image was deleted before the other was made.
    */
   listBlocks: define(
     8,
@@ -87,8 +94,8 @@ export const toVolumeHost = {
   /** Returns the plaintext of a block; zeros if it is not mapped. */
   readBlock: define(10, struct({ id, index: u32, key }), struct({ data: bytes })),
   /**
-   * Replaces a whole block. It is mapped afterwards, even if it has only zeros. Nothing is written if the block
-   * got a write with a higher `sequence` since the host started.
+   * Replaces a whole block. It is mapped afterwards, even if it has only zeros. Nothing is written if the
+   * block got a write with a higher `sequence` since the host started.
    */
   writeBlock: define(
     11,
@@ -97,9 +104,14 @@ export const toVolumeHost = {
   ),
   /** Returns a block as it is stored, for backups. */
   readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
-  /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
+  /**
+   * Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the
+   * block.
+   */
   writeStored: define(13, struct({ id, index: u32, data: bytes, writer: optional(writer) }), empty),
-  /** Copies the next few blocks of a frozen image that the target does not have yet. Their keys may differ. */
+  /**
+   * Copies the next few blocks of a frozen image that the target does not have yet. Their keys may differ.
+   */
   copyBlocks: define(
     14,
     struct({ source: id, sourceKey: key, target: id, targetKey: key, from: u32, writer: optional(writer) }),
@@ -107,9 +119,9 @@ export const toVolumeHost = {
   ),
 
   /**
-   * Exports a writable image over NBD under its id, to clients with the TLS identity and the pre-shared key (32 to 64
-   * bytes) of one of `holders`. Returns the listener's address. A repetition adds holders, and replaces their keys for
-   * new connections. A restart of the host ends all attachments.
+   * Exports a writable image over NBD under its id, to clients with the TLS identity and the pre-shared key
+   * (32 to 64 bytes) of one of `holders`. Returns the listener's address. A repetition adds holders, and
+   * replaces their keys for new connections. A restart of the host ends all attachments.
    */
   attach: define(
     15,
@@ -122,11 +134,19 @@ export const toVolumeHost = {
     }),
     struct({ host: text, port: u32 }),
   ),
-  /** Closes the connections of one holder, and drops its key. A delayed `attach` does not admit this identity again. */
+  /**
+   * Closes the connections of one holder, and drops its key. A delayed `attach` does not admit this identity
+   * again.
+   */
   revoke: define(24, struct({ identity: id }), empty),
-  /** Closes the connections and drops the keys. A delayed `attach` of this attachment then fails with `state`. */
+  /**
+   * Closes the connections and drops the keys. A delayed `attach` of this attachment then fails with `state`.
+   */
   detach: define(16, struct({ attachment: id }), empty),
-  /** `port` is 0 before the first attachment. `problems` are for the operator. Counters begin at the host's start. */
+  /**
+   * `port` is 0 before the first attachment. `problems` are for the operator. Counters begin at the host's
+   * start.
+   */
   status: define(
     17,
     empty,
@@ -146,17 +166,26 @@ export const toVolumeHost = {
 
   /** Returns the SHA-256 of what `readStored` would return. */
   hashStored: define(19, struct({ id, index: u32 }), struct({ sha256: bytes })),
-  /** Writes part of the manifest of an image, and creates the manifest if needed. The image need not exist yet. */
+  /**
+   * Writes part of the manifest of an image, and creates the manifest if needed. The image need not exist
+   * yet.
+   */
   writeManifest: define(20, struct({ id, at: u64, data: bytes }), empty),
   /** Returns 512 KiB of a manifest, or less at its end. */
   readManifest: define(21, struct({ id, at: u64 }), struct({ data: bytes })),
   /** Lists, in order, the manifests whose ids follow `after`. */
   listManifests: define(22, struct({ after: text }), struct({ ids: list(id) })),
 
-  /** Closes all connections and drops all keys, as a restart of the host would. The attachments can be exported again. */
+  /**
+   * Closes all connections and drops all keys, as a restart of the host would. The attachments can be
+   * exported again.
+   */
   disconnect: define(23, empty, empty),
 
-  /** Returns the bytes of the blocks and maps that each account has written, and the accounts that have attachments. */
+  /**
+   * Returns the bytes of the blocks and maps that each account has written, and the accounts that have
+   * attachments.
+   */
   listWriters: define(
     25,
     empty,

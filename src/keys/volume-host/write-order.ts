@@ -1,6 +1,12 @@
-/** Orders the writes of one block that come from different nodes. It is in memory only: see `VolumeClient.callIf`. */
+/**
+ * Orders the writes of one block that come from different nodes. It is in memory only: see
+ * `VolumeClient.callIf`.
+ */
 export class WriteOrder {
-  /** The keys are image and block index. A first write overtakes nothing, so only rewritten blocks have an entry. */
+  /**
+   * The keys are image and block index. A first write overtakes nothing, so only rewritten blocks have an
+   * entry.
+   */
   readonly #latest = new Map<string, Map<number, number>>();
 
   /** Records a write. Returns false if one with a higher sequence number came before it. */

@@ -1,9 +1,15 @@
-/** The result of the last `lockholm backup drill`, in the data folder (docs/internals/formats/store.md). It has only counts. */
+/**
+ * The result of the last `lockholm backup drill`, in the data folder (docs/internals/formats/store.md). It
+ * has only counts.
+ */
 
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
-/** The numbers of items by outcome and kind, such as `read: { volumes: 2 }`, and the bytes of content that were read. */
+/**
+ * The numbers of items by outcome and kind, such as `read: { volumes: 2 }`, and the bytes of content that
+ * were read.
+ */
 export interface DrillCounts extends Record<'read' | 'damaged' | 'unproved', Record<string, number>> {
   bytes: number;
 }
@@ -23,7 +29,9 @@ export interface DrillRecord {
 
 const recordPath = (data: string): string => join(data, 'last-drill.json');
 
-/** Returns the last drill, passed or not. Returns undefined if there was none, or if its record is damaged. */
+/**
+ * Returns the last drill, passed or not. Returns undefined if there was none, or if its record is damaged.
+ */
 export async function readLastDrill(dataFolder: string): Promise<DrillRecord | undefined> {
   const text = await readFileIfExists(recordPath(dataFolder));
   try {

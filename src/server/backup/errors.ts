@@ -1,8 +1,8 @@
 import { messageOf } from '../../base/errors.ts';
 
 /**
- * `damaged`: the backup changed after it was written. `newer`: a later version of Lockholm wrote it. `target`: the
- * destination cannot be used. `behind`: the repository has states that the server never had.
+ * `damaged`: the backup changed after it was written. `newer`: a later version of Lockholm wrote it.
+ * `target`: the destination cannot be used. `behind`: the repository has states that the server never had.
  * `unavailable`: an input cannot be read. `seal`: it is encrypted for another seal.
  */
 export type BackupErrorCode = 'damaged' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
@@ -27,7 +27,9 @@ export const damagedBackup = (backup: string, why: string): BackupError =>
 export const damagedFile = (name: string): BackupError => new BackupError('damaged', `${name} is damaged`);
 export const missingFile = (name: string): BackupError => new BackupError('damaged', `${name} is missing`);
 
-/** A handler for `catch` that returns undefined if a file is damaged or missing, and rethrows any other error. */
+/**
+ * A handler for `catch` that returns undefined if a file is damaged or missing, and rethrows any other error.
+ */
 export function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof BackupError && error.code === 'damaged')) throw error;
 }

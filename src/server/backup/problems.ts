@@ -20,7 +20,9 @@ interface BackupState {
   readonly volumes: readonly CapturedDisk[];
 }
 
-/** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
+/**
+ * A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late.
+ */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 
 /** How long a volume or snapshot may wait for its capture, in milliseconds, given the setting in seconds. */

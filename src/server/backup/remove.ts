@@ -7,7 +7,9 @@ import type { BackupRecord } from './record.ts';
 import { folderRepository } from './repository/folder.ts';
 import { readIdentity } from './repository/repository.ts';
 
-/** Removes the backup's folder. Rejects with BackupError `target` if the path does not contain this backup. */
+/**
+ * Removes the backup's folder. Rejects with BackupError `target` if the path does not contain this backup.
+ */
 export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path'>): Promise<void> {
   if (isBucketUrl(path))
     throw new BackupError(

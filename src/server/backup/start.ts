@@ -127,7 +127,9 @@ export async function repositoryBucket(
   };
 }
 
-/** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
+/**
+ * Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`.
+ */
 export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
   const { settings, live, log, clock, closing, rows, postgres, events, volumeHost } = front;
   const { data, backup: path } = settings;
@@ -318,7 +320,9 @@ function prepareStops(
   return cleanStop;
 }
 
-/** Records the lone snapshots that a crash has interrupted. Among nodes, the leader does that every minute. */
+/**
+ * Records the lone snapshots that a crash has interrupted. Among nodes, the leader does that every minute.
+ */
 async function recoverLoneSnapshots(
   { postgres, log, closing, leader }: BackupStart,
   lone: LoneSnapshots,

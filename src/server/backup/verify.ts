@@ -1,4 +1,7 @@
-/** Checks every retained file of a repository against its hash. Only a server with the seal can check the MACs. */
+/**
+ * Checks every retained file of a repository against its hash. Only a server with the seal can check the
+ * MACs.
+ */
 
 import { CAPTURES_FOLDER } from '../../keys/volume-host/layout.ts';
 import { collectDamage, damagedFile, missingFile } from './errors.ts';

@@ -1,10 +1,14 @@
-/** What the console's page is told before sign-in, at /console.json. It is public, so it MUST hold no secret. */
+/**
+ * What the console's page is told before sign-in, at /console.json. It is public, so it MUST hold no secret.
+ */
 export interface ConsoleConfig {
   /** Empty if every Region is served. */
   readonly regions: readonly string[];
   /** Present if users can sign in by OpenID Connect. */
   readonly oidc?: OidcConfig;
-  /** The shell line that makes `lockholm` run. Present if a clone serves the console to its own machine only. */
+  /**
+   * The shell line that makes `lockholm` run. Present if a clone serves the console to its own machine only.
+   */
   readonly exports?: string;
 }
 

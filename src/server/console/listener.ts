@@ -1,4 +1,7 @@
-/** The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the console. */
+/**
+ * The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the
+ * console.
+ */
 
 import type { HttpHead } from '../../base/net/http-head.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -21,9 +24,9 @@ export interface RunningConsole {
 }
 
 /**
- * Starts the console with the options of the API's listener. `sessions` authenticates sign-in links and their sessions.
- * Resolves with undefined if the console is off, or if its default address is taken. Rejects with ListenError if a
- * chosen address cannot be used.
+ * Starts the console with the options of the API's listener. `sessions` authenticates sign-in links and their
+ * sessions. Resolves with undefined if the console is off, or if its default address is taken. Rejects with
+ * ListenError if a chosen address cannot be used.
  */
 export async function startConsole(
   live: { readonly current: Settings },

@@ -15,7 +15,10 @@ const isSignedInHeader = (head: HttpHead): boolean =>
 const notServed = (what: string): ServiceError =>
   accessDenied(`The console's address does not serve ${what}. Send this request to the API's address.`);
 
-/** The writer of an object chooses its headers. With them, a browser could render, decompress or cache the content. */
+/**
+ * The writer of an object chooses its headers. With them, a browser could render, decompress or cache the
+ * content.
+ */
 function asDownload({ headers = [], ...reply }: Reply): Reply {
   const range = headers.filter((_, i) => headers[i - (i % 2)]?.toLowerCase() === 'content-range');
   return {
@@ -25,7 +28,10 @@ function asDownload({ headers = [], ...reply }: Reply): Reply {
   };
 }
 
-/** Returns protocols that serve only the operations in each service's `inConsole`, and allow no cross-origin requests. */
+/**
+ * Returns protocols that serve only the operations in each service's `inConsole`, and allow no cross-origin
+ * requests.
+ */
 export function consoleProtocols(
   protocols: readonly Protocol[],
   services: readonly ServiceDefinition[],

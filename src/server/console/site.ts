@@ -33,7 +33,10 @@ const POLICY = [
   "connect-src 'self'",
 ].join('; ');
 
-/** Returns the headers of every response of the console's listener. The page may call no other site than the issuer. */
+/**
+ * Returns the headers of every response of the console's listener. The page may call no other site than the
+ * issuer.
+ */
 export const securityHeaders = ({ oidc }: ConsoleConfig) =>
   Object.entries({
     'Content-Security-Policy': oidc === undefined ? POLICY : `${POLICY} ${new URL(oidc.issuer).origin}`,
@@ -71,7 +74,10 @@ const notBuilt: Reply = {
   contentType: 'text/html; charset=utf-8',
 };
 
-/** A script can read no other header of its own page than Server-Timing, and the other page can hide its Referer. */
+/**
+ * A script can read no other header of its own page than Server-Timing, and the other page can hide its
+ * Referer.
+ */
 const isFromOtherPage = (head: HttpHead): boolean => head.get('sec-fetch-site')?.endsWith('-site') === true;
 
 export class ConsoleSite {
@@ -84,7 +90,9 @@ export class ConsoleSite {
     this.#config = config;
   }
 
-  /** Answers a GET or HEAD. The page does its own routing, so every path that is not an asset gets the index. */
+  /**
+   * Answers a GET or HEAD. The page does its own routing, so every path that is not an asset gets the index.
+   */
   async answer(head: HttpHead): Promise<Reply> {
     if (head.path === '/console.json')
       return { ...text(200, JSON.stringify(this.#config())), contentType: 'application/json' };

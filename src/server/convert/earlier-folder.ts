@@ -47,8 +47,8 @@ async function findEarlierRowIn(data: string): Promise<string | undefined> {
 }
 
 /**
- * A node's folder has no schema, but 0.3.0 replaces these files by `history.json`. If they were ignored, the node
- * would forget what it has seen and signed. Hosts still keep a `last-commit`, but they have no front.
+ * A node's folder has no schema, but 0.3.0 replaces these files by `history.json`. If they were ignored, the
+ * node would forget what it has seen and signed. Hosts still keep a `last-commit`, but they have no front.
  */
 const hasEarlierHistory = (data: string): boolean =>
   existsSync(join(data, 'tree-heads.json')) ||

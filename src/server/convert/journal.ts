@@ -1,9 +1,11 @@
 /**
  * Converts segment files to blocks, at the start of a server: docs/internals/formats/journal-segments.md,
- * "Conversion". Backups keep the journal in such files, and a restore leaves them for the first start, which has the seal.
+ * "Conversion". Backups keep the journal in such files, and a restore leaves them for the first start, which
+ * has the seal.
  *
- * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how far the
- * conversion has come, so the next start continues after a kill. The files are deleted only when it is complete.
+ * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how
+ * far the conversion has come, so the next start continues after a kill. The files are deleted only when it
+ * is complete.
  */
 
 import { rm } from 'node:fs/promises';
@@ -21,12 +23,15 @@ import type { SegmentHeader } from './segments/segment-file.ts';
 export interface JournalConversion extends LogParts {
   readonly folder: string;
   /**
-   * A restore begins a new log, so its entries need not match the tree if their chain is whole. Files that no verified
-   * restore vouches for must match it.
+   * A restore begins a new log, so its entries need not match the tree if their chain is whole. Files that no
+   * verified restore vouches for must match it.
    */
   readonly isRestored: boolean;
   readonly openTree: () => Promise<Leaves | undefined>;
-  /** Records the headers of the files, so that a backup can continue them. It may be called again after a kill. */
+  /**
+   * Records the headers of the files, so that a backup can continue them. It may be called again after a
+   * kill.
+   */
   readonly keepHeaders: (headers: readonly SegmentHeader[], size: number) => Promise<void>;
   readonly log: Pick<Log, 'info' | 'warn'>;
 }
@@ -34,7 +39,10 @@ export interface JournalConversion extends LogParts {
 const SEGMENT_FILE = /^[0-9]{12}\.(?:log|bodies|idx|accounts)$/;
 const NAMED_LOSSES = 10;
 
-/** Does nothing if the folder has no segment files. Rejects with JournalError, RowError, StoreError or TlogError. */
+/**
+ * Does nothing if the folder has no segment files. Rejects with JournalError, RowError, StoreError or
+ * TlogError.
+ */
 export async function convertJournal(parts: JournalConversion): Promise<void> {
   const { folder, store } = parts;
   const names = (await listIfExists(folder)).filter((name) => SEGMENT_FILE.test(name) || name === KEPT_FILE);

@@ -15,7 +15,10 @@ import { withSetUp } from './suppose/api-set-up.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;
-/** Each cursor of a report is unique, so that a signed page continues only the one that it was requested after. */
+/**
+ * Each cursor of a report is unique, so that a signed page continues only the one that it was requested
+ * after.
+ */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
 const OTHER_SET_UP = 'The set-up is a supposed one, and not the declared one.';

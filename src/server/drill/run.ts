@@ -1,4 +1,7 @@
-/** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/internals/decisions/continuous-backup.md#drills). */
+/**
+ * `lockholm backup drill`: restores the newest point, and starts a server on it that only reads
+ * (docs/internals/decisions/continuous-backup.md#drills).
+ */
 
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,8 +27,8 @@ import { startSupervisor } from '../supervisor/supervisor.ts';
 import type { DrillOptions, DrillResult } from './contract.ts';
 
 /**
- * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less.
- * Below half as much, the server removes deleted content without waiting for its backup.
+ * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is
+ * less. Below half as much, the server removes deleted content without waiting for its backup.
  */
 const RESERVED_BYTES = 4096 * MIB;
 
@@ -36,7 +39,10 @@ interface Drill extends DrillOptions {
   readonly scratch: string;
 }
 
-/** Runs a drill and records its result. One that cannot begin, or that is interrupted, keeps the previous record. */
+/**
+ * Runs a drill and records its result. One that cannot begin, or that is interrupted, keeps the previous
+ * record.
+ */
 export async function runDrill(settings: Settings, options: DrillOptions): Promise<DrillResult> {
   const { backup: repository } = settings;
   if (repository === null)
@@ -73,8 +79,8 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
 }
 
 /**
- * Separates damage from what the server has not backed up. A new volume or snapshot whose first capture is not overdue
- * is neither: a busy server always has one. The restored server counts it as unproved.
+ * Separates damage from what the server has not backed up. A new volume or snapshot whose first capture is
+ * not overdue is neither: a busy server always has one. The restored server counts it as unproved.
  */
 function classifyLosses(
   { pendingRestore, losses, unsaved: { clusters, disks } = { clusters: 0, disks: [] } }: RestoreResult,
@@ -130,7 +136,8 @@ function requireReserve(folder: string): void {
 
 async function readCopy({ settings, seal, signal, progress }: Drill, data: string): Promise<DrillCounts> {
   signal.throwIfAborted();
-  // The copy gets the default settings, so it has no address of the live database, repository, bucket or hosts.
+  // The copy gets the default settings, so it has no address of the live database, repository, bucket or
+  // hosts.
   const own = loadSettings({ flags: { data, seal: settings.seal }, env: {}, cwd: data });
   let result: DrillCounts | undefined;
   let problem: string | undefined;

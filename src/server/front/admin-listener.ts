@@ -1,4 +1,6 @@
-/** The listener of `--admin-listen`. It has no authentication, so it MUST change nothing and name no tenant. */
+/**
+ * The listener of `--admin-listen`. It has no authentication, so it MUST change nothing and name no tenant.
+ */
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';

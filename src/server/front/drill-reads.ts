@@ -1,6 +1,6 @@
 /**
- * The front's part of a drill. It has the engine open every key, and decrypts all content as a legal order would. Each
- * chunk is dropped at once, so only counts leave this file.
+ * The front's part of a drill. It has the engine open every key, and decrypts all content as a legal order
+ * would. Each chunk is dropped at once, so only counts leave this file.
  */
 
 import { ServiceError } from '../../base/errors.ts';
@@ -64,7 +64,9 @@ class Counter {
   }
 }
 
-/** Reads everything that a restored front has. It reports the counts so far, and at last the complete ones. */
+/**
+ * Reads everything that a restored front has. It reports the counts so far, and at last the complete ones.
+ */
 export async function readAll(front: ServingFront, report: Report): Promise<void> {
   await requireCurrentRows(front);
   const counter = new Counter(report);
@@ -81,7 +83,9 @@ async function requireCurrentRows({ freshRows }: ServingFront): Promise<void> {
     throw new Error('its rows contradict its audit log. On the live server, run: lockholm admin rows check');
 }
 
-/** Re-encrypting a token authenticates it, whatever the kind and state of its key. The result is not stored. */
+/**
+ * Re-encrypting a token authenticates it, whatever the kind and state of its key. The result is not stored.
+ */
 async function openKeys({ rows, tables, engine }: ServingFront, counter: Counter): Promise<void> {
   for (const table of tokenTables(tables))
     for await (const row of scanAll(rows, table, ''))
@@ -117,7 +121,8 @@ async function readResources(
         else await counter.attempt(noun, () => counter.discard(disclosure.read(row, item, access, started)));
       }
     } catch (error) {
-      // A volume or snapshot that is not ready lists no item. If its content was lost, the restore has counted that.
+      // A volume or snapshot that is not ready lists no item. If its content was lost, the restore has
+      // counted that.
       if (!(error instanceof ServiceError && error.code === 'ValidationException')) throw error;
       counter.add('unproved', `${noun} without content`);
     }

@@ -38,7 +38,10 @@ export function connectEngines(pairs: EnginePairs, { sessions, domain, log }: En
   return { engine, watch };
 }
 
-/** Passes sockets from the supervisor to the engine client, holding those that arrive before the client exists. */
+/**
+ * Passes sockets from the supervisor to the engine client, holding those that arrive before the client
+ * exists.
+ */
 export class EnginePairs {
   onLost: (lane: Lane) => void = () => undefined;
   readonly watch = new EngineWatch();

@@ -2,8 +2,8 @@
  * Starts the parts of the front in the order of their dependencies, and closes them in reverse.
  *
  * The order is a matter of safety. No row may be believed before an engine can verify it, no event may be
- * appended before the last run's are recovered, and no client may connect before a restore is complete. So the
- * start has stages. Each takes what the earlier ones return, and stages.ts declares what that is:
+ * appended before the last run's are recovered, and no client may connect before a restore is complete. So
+ * the start has stages. Each takes what the earlier ones return, and stages.ts declares what that is:
  *
  * 1. `openStoreAndJournal` locks the data folder, and opens the database and the journal.
  * 2. `openEngines` and `unseal` load the domain keys, and recover the journal. If the seal is being rotated,
@@ -70,9 +70,9 @@ export class Front {
   }
 
   /**
-   * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor restarts the
-   * front. On failure it closes everything it opened, then rejects. With `drill`, it runs that instead of listening,
-   * closes everything, and resolves with undefined.
+   * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor
+   * restarts the front. On failure it closes everything it opened, then rejects. With `drill`, it runs that
+   * instead of listening, closes everything, and resolves with undefined.
    */
   static async start(
     deployment: Deployment,

@@ -33,7 +33,10 @@ const POLL_MS = 100;
 const HELD_POLL_MS = 1000;
 const ADVANCE_MS = 1000;
 
-/** The parts are closed with `closing`. Neither the database nor the repository is reached before their first use. */
+/**
+ * The parts are closed with `closing`. Neither the database nor the repository is reached before their first
+ * use.
+ */
 async function openParts(
   front: GateFront,
   postgres: PostgresStore,
@@ -51,7 +54,10 @@ async function openParts(
   return { ...front, postgres, database, repository: { path: place.path, files } };
 }
 
-/** Resolves when the gate is open, with the gap that has yet to be journalled. Until then the node waits, or is held. */
+/**
+ * Resolves when the gate is open, with the gap that has yet to be journalled. Until then the node waits, or
+ * is held.
+ */
 export async function passGate(
   front: GateFront,
   postgres: PostgresStore,
@@ -91,7 +97,10 @@ export async function passGate(
   }
 }
 
-/** Records the gap that the gate has left, if any. From then on the node keeps its history, and checks in place. */
+/**
+ * Records the gap that the gate has left, if any. From then on the node keeps its history, and checks in
+ * place.
+ */
 export async function watchGate(
   front: OpenFront & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
   postgres: PostgresStore,

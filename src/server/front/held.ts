@@ -1,4 +1,7 @@
-/** A held front serves no client and writes nothing. It tells probes and commands why, until `lockholm recover` acts. */
+/**
+ * A held front serves no client and writes nothing. It tells probes and commands why, until
+ * `lockholm recover` acts.
+ */
 
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -46,7 +49,10 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
   };
 }
 
-/** Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready, or its own is kept. */
+/**
+ * Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready,
+ * or its own is kept.
+ */
 export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
   await using held = heldFront(settings, log);
   const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };

@@ -36,8 +36,9 @@ const remoteClient = ({ address, peerAddress, key, zones, account }: HsmHostSett
   );
 
 /**
- * Returns a node's client for `lockholm volume host` (docs/internals/decisions/volumes.md), or undefined without `--volume-host`.
- * The client connects only after `open`, so that a restored server never uses the identity of the one that it was copied from.
+ * Returns a node's client for `lockholm volume host` (docs/internals/decisions/volumes.md), or undefined
+ * without `--volume-host`. The client connects only after `open`, so that a restored server never uses the
+ * identity of the one that it was copied from.
  */
 export function remoteVolumeHost(
   { volumeHost: address, volumeHostKey: keyFile }: Settings,
@@ -65,7 +66,10 @@ export function remoteVolumeHost(
   };
 }
 
-/** Chooses the volume host, and closes both kinds of client with the front. They connect once `openHosts` is called. */
+/**
+ * Chooses the volume host, and closes both kinds of client with the front. They connect once `openHosts` is
+ * called.
+ */
 export function useHosts(
   { closing, membership }: JoinedFront,
   hsmHost: HsmHosts,

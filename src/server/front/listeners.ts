@@ -1,4 +1,6 @@
-/** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
+/**
+ * Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline.
+ */
 
 import type { Region } from '../../base/ids.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';

@@ -1,4 +1,7 @@
-/** The Prometheus metrics (docs/reference/metrics.md). Label values MUST come from fixed sets, never from a tenant's input. */
+/**
+ * The Prometheus metrics (docs/reference/metrics.md). Label values MUST come from fixed sets, never from a
+ * tenant's input.
+ */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { lockholmVersion } from '../../base/files/version.ts';
@@ -40,7 +43,10 @@ const countStates = (states: readonly string[], all?: readonly { readonly state:
 const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
   Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));
 
-/** Labels the ten highest values with their ranks. Metrics need no authentication, so they must name no account. */
+/**
+ * Labels the ten highest values with their ranks. Metrics need no authentication, so they must name no
+ * account.
+ */
 const largest = (usage: readonly AccountUsage[], measure: (used: AccountUsage) => number): Samples =>
   usage
     .map(measure)

@@ -68,7 +68,8 @@ export async function joinNodes(
     postgres,
     databaseAddress: parsePostgresUrl(url),
     hasHistory: true,
-    // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
+    // A former leader can no longer commit, so a new one takes over its jobs without waiting for their
+    // leases.
     jobOwner: 'leader',
     heartbeats,
     bundles: bundlesInDatabase(postgres.database),
@@ -194,13 +195,19 @@ async function watchPostgres(
   };
 }
 
-/** A node with a wrong clock would honour expired sessions and end retentions early. The operator can still ask it. */
+/**
+ * A node with a wrong clock would honour expired sessions and end retentions early. The operator can still
+ * ask it.
+ */
 function requireRightClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
   const problem = election.clockProblem;
   if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
 }
 
-/** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */
+/**
+ * Returns, by name, the services that would keep data on a node's disk, with the condition under which they
+ * are refused.
+ */
 function refusedServices({ objects, volumeHost }: Settings): ReadonlyMap<string, string> {
   const refused = new Map<string, string>();
   if (objects === null) refused.set('s3', 'On nodes without the setting --objects');

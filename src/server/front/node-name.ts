@@ -9,7 +9,10 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 export const newNodeName = (): string => `node-${randomUUID()}`;
 const FORM = /^node-[0-9a-f-]{16,36}$/;
 
-/** Returns this node's permanent name in the journal. The first start creates it and stores it in the data folder. */
+/**
+ * Returns this node's permanent name in the journal. The first start creates it and stores it in the data
+ * folder.
+ */
 export async function nodeName(data: string): Promise<string> {
   const path = nodePath(data);
   const name = (await readFileIfExists(path))?.trim();

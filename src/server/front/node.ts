@@ -1,4 +1,6 @@
-/** The deployment with `--store`: one node of several, which keeps everything in their PostgreSQL database. */
+/**
+ * The deployment with `--store`: one node of several, which keeps everything in their PostgreSQL database.
+ */
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';

@@ -40,8 +40,9 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
 }
 
 /**
- * Whether a node outlasts this error of its start. One that has served outlasts every outage, because it might have to be
- * unsealed again. Before that, a refusal such as of the password ends it, because its settings may be wrong.
+ * Whether a node outlasts this error of its start. One that has served outlasts every outage, because it
+ * might have to be unsealed again. Before that, a refusal such as of the password ends it, because its
+ * settings may be wrong.
  */
 export const isWorthWaiting = (error: unknown, wasReady: boolean): boolean =>
   wasReady ? isOutage(error) : isDatabaseDown(error);

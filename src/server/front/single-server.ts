@@ -108,7 +108,8 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
     backedUp: done,
     countAlive: () => 1,
     exclusively: (_lock, work) => work(),
-    // A server that was restored from nodes has its volumes itself, although its custodians have approved a host.
+    // A server that was restored from nodes has its volumes itself, although its custodians have approved a
+    // host.
     linkHosts: (hsmHost, volumeHost) => ({
       volumeHost,
       open: (identity) => hsmHost.open(identity, undefined),
@@ -149,7 +150,10 @@ function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteSto
   };
 }
 
-/** A start may have used the reserve, so it is renewed once the disk has space again. Returns a function that ends this. */
+/**
+ * A start may have used the reserve, so it is renewed once the disk has space again. Returns a function that
+ * ends this.
+ */
 function maintainStartReserve({ settings, log }: StartContext): () => void {
   function keep(): void {
     try {

@@ -18,7 +18,10 @@ import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
 import type { Engines, StoreAndJournal, Unsealed } from './stages.ts';
 
-/** Connects the engines. They get the domain state again after a restart, once `unseal` has set `loaded.domain`. */
+/**
+ * Connects the engines. They get the domain state again after a restart, once `unseal` has set
+ * `loaded.domain`.
+ */
 export function openEngines(
   { log, closing }: StartContext,
   pairs: EnginePairs,

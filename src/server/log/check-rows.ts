@@ -13,7 +13,10 @@ import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import type { StartContext } from '../settings/start-context.ts';
 
-/** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
+/**
+ * The end of a start and an approval read these, so a refusal of their rows would leave no way to accept
+ * them.
+ */
 const NEEDED_TO_ACCEPT = [
   settingTable,
   sharedSettingsTable,
@@ -32,8 +35,8 @@ const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
 
 /**
- * Compares the rows that the rest of a start needs. `laterTables` are those among them that this folder cannot import.
- * Call it after `domain.start`.
+ * Compares the rows that the rest of a start needs. `laterTables` are those among them that this folder
+ * cannot import. Call it after `domain.start`.
  */
 export async function checkRowsAtStart(
   freshRows: FreshRows,
@@ -46,8 +49,9 @@ export async function checkRowsAtStart(
 }
 
 /**
- * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows that it
- * names. If three ticks pass without one, no deciding row is used until the journal has been read. Returns how to stop.
+ * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows
+ * that it names. If three ticks pass without one, no deciding row is used until the journal has been read.
+ * Returns how to stop.
  */
 export function followJournal(
   { log, tables }: FreshRows,

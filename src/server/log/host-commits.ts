@@ -1,11 +1,17 @@
-/** Keeps a copy of the database away from the original's hosts: docs/internals/formats/hsm-host.md, "The last commit". */
+/**
+ * Keeps a copy of the database away from the original's hosts: docs/internals/formats/hsm-host.md, "The last
+ * commit".
+ */
 import { type Commits, hostAheadRow } from '../../keys/hsm-host/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 
-/** A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked one. */
+/**
+ * A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked
+ * one.
+ */
 export const commitsForHosts = ({ gate }: Pick<PostgresStore, 'gate'>, rows: Rows): Commits => ({
   get lastLine() {
     return gate.lastLine;

@@ -1,4 +1,6 @@
-/** The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore. */
+/**
+ * The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
@@ -30,7 +32,10 @@ const standIns = new WeakMap<Rows, Identity>();
 export const getIdentity = async (rows: Pick<Rows, 'get'>): Promise<Identity | undefined> =>
   (await rows.get(identityTable, ROW_ID))?.value;
 
-/** Returns the ids, and creates them on first use. If the row was removed, the approval that accepts this needs ids too. */
+/**
+ * Returns the ids, and creates them on first use. If the row was removed, the approval that accepts this
+ * needs ids too.
+ */
 export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   retryConflicts(async () => {
     const stored = await getIdentity(rows);
@@ -44,7 +49,9 @@ export const ensureIdentity = (rows: Rows): Promise<Identity> =>
     return identity;
   });
 
-/** Returns the change that gives the log a new id. `logAccepted` is the time, unless a restore is the cause. */
+/**
+ * Returns the change that gives the log a new id. `logAccepted` is the time, unless a restore is the cause.
+ */
 export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<RowsChange> {
   const stored = await rows.get(identityTable, ROW_ID);
   return identityTable.upsert(ROW_ID, stored, {
@@ -56,7 +63,10 @@ export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<Row
   });
 }
 
-/** Returns warnings for custody reports. A new log ends the other warnings about a data folder that was put back. */
+/**
+ * Returns warnings for custody reports. A new log ends the other warnings about a data folder that was put
+ * back.
+ */
 export async function newLogWarnings(rows: Rows): Promise<readonly string[]> {
   const time = (await rows.get(identityTable, ROW_ID))?.value.logAccepted;
   if (time === undefined) return [];

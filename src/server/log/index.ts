@@ -1,4 +1,6 @@
-/** The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal. */
+/**
+ * The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal.
+ */
 
 import { earlierTables } from '../convert/earlier-rows.ts';
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';

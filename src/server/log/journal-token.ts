@@ -6,7 +6,10 @@ import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { readJournal } from './operations/read-journal.ts';
 
-/** Writes a token to the data folder, and returns the operation that reads the journal for a caller who has it. */
+/**
+ * Writes a token to the data folder, and returns the operation that reads the journal for a caller who has
+ * it.
+ */
 export async function offerJournal(journal: BlockJournal, data: string, closing: AsyncDisposableStack) {
   const token = randomBytes(32).toString('hex');
   await replaceFileDurably(journalTokenPath(data), token, 0o600);

@@ -1,4 +1,7 @@
-/** Makes the indexes and the ledger agree with their tables again, after rows were accepted: docs/operate/refused-rows.md. */
+/**
+ * Makes the indexes and the ledger agree with their tables again, after rows were accepted:
+ * docs/operate/refused-rows.md.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { ignoreConflict } from '../platform/database/conflict.ts';
@@ -31,7 +34,10 @@ export const indexJob = (rows: Rows, tables: Tables, store: Store): JobHandler =
   },
 });
 
-/** Returns the next change for each wrong entry, by id. The index is read first, so that a new entry is never removed. */
+/**
+ * Returns the next change for each wrong entry, by id. The index is read first, so that a new entry is never
+ * removed.
+ */
 export async function findRepairs(rows: Rows, index: Index<object>): Promise<Map<string, RowsChange>> {
   const { sources, vacant } = index;
   const found = new Map(

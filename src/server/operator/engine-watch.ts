@@ -1,4 +1,6 @@
-/** Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines. */
+/**
+ * Tracks the state of the engines, from messages of the supervisor and of the socket pairs to the engines.
+ */
 import type { Lane } from '../../keys/engine/protocol/ipc.ts';
 
 export interface EngineState {

@@ -1,4 +1,7 @@
-/** This subsystem covers the whole server: its status, clock and settings, accounts, custodians and custody reports. */
+/**
+ * This subsystem covers the whole server: its status, clock and settings, accounts, custodians and custody
+ * reports.
+ */
 
 import { nodeHostTable } from '../custody/collect/node-hosts.ts';
 import { declarationTable } from '../custody/records/declarations.ts';

@@ -1,4 +1,6 @@
-/** The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians. */
+/**
+ * The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians.
+ */
 
 import type { DiskSpaceMonitor, FreeSpace } from '../../base/files/disk-space.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';

@@ -1,6 +1,6 @@
 /**
- * The service behind the operator's socket. Its calls go through the same pipeline as all others, by a caller of
- * type Operator, and are journalled under OPERATOR_ACCOUNT. Why it is a part of its own:
+ * The service behind the operator's socket. Its calls go through the same pipeline as all others, by a caller
+ * of type Operator, and are journalled under OPERATOR_ACCOUNT. Why it is a part of its own:
  * docs/internals/decisions/subsystems.md#the-operators-service.
  */
 

@@ -8,15 +8,19 @@ import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-f
 import { findTemporaryFolder, MAX_SOCKET_PATH } from '../../base/files/temporary-folder.ts';
 
 const SOCKET = 'operator.sock';
-/** If the data folder's path is too long for a socket, this file in it points to the socket: `{"socket": "<path>"}`. */
+/**
+ * If the data folder's path is too long for a socket, this file in it points to the socket:
+ * `{"socket": "<path>"}`.
+ */
 const POINTER = 'operator.json';
 const OTHERS = 0o077;
 
 const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_PATH;
 
 /**
- * Creates the socket with `listen` in a private folder, restricts its mode, and only then moves it into place,
- * replacing any stale socket. The caller must hold the data folder's lock. Resolves with a function that removes it.
+ * Creates the socket with `listen` in a private folder, restricts its mode, and only then moves it into
+ * place, replacing any stale socket. The caller must hold the data folder's lock. Resolves with a function
+ * that removes it.
  */
 export async function placeOperatorSocket(
   data: string,
@@ -39,8 +43,8 @@ export async function placeOperatorSocket(
 }
 
 /**
- * Returns the path at which the server listens if it is running. Returns undefined if a pointer file is needed but is
- * missing, or names a folder that another user may have created.
+ * Returns the path at which the server listens if it is running. Returns undefined if a pointer file is
+ * needed but is missing, or names a folder that another user may have created.
  */
 export async function findOperatorSocket(data: string): Promise<string | undefined> {
   const place = join(data, SOCKET);
@@ -51,7 +55,8 @@ export async function findOperatorSocket(data: string): Promise<string | undefin
 }
 
 /**
- * Returns a private temporary folder for the socket. The folder of an earlier start is reused if it is still private.
+ * Returns a private temporary folder for the socket. The folder of an earlier start is reused if it is still
+ * private.
  */
 async function privateFolder(data: string): Promise<string> {
   const earlier = await readPointer(data);
@@ -80,7 +85,9 @@ function socketOf(text: string): string | undefined {
   }
 }
 
-/** Any user can create a temporary folder, so trust one only if `uid` owns it and no other user has access. */
+/**
+ * Any user can create a temporary folder, so trust one only if `uid` owns it and no other user has access.
+ */
 async function isPrivate(folder: string, uid: number): Promise<boolean> {
   try {
     const found = await lstat(folder);

@@ -1,4 +1,6 @@
-/** Keeps the encrypted archives of orders: in the data folder of a single server, or in the database of nodes. */
+/**
+ * Keeps the encrypted archives of orders: in the data folder of a single server, or in the database of nodes.
+ */
 
 import { existsSync } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';

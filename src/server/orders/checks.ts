@@ -13,7 +13,9 @@ import { archiveName, orderTable, requireOrder } from './records.ts';
 export const orderId = { type: 'string', pattern: '[0-9a-f]{12}' } as const;
 export const noticeDate = { type: 'string', max: 40 } as const;
 
-/** Throws unless the rules allow orders, and a notice at `due` for an order that is approved at `approved`. */
+/**
+ * Throws unless the rules allow orders, and a notice at `due` for an order that is approved at `approved`.
+ */
 export async function checkRules(rows: Rows, approved: number, due = approved): Promise<void> {
   const { rules } = (await getRules(rows)) ?? {};
   if (rules?.actions.disclose === undefined)
@@ -36,7 +38,10 @@ export function parseNoticeDate(text: string, after: number): number {
   return time;
 }
 
-/** Throws if new rules would not allow a pending delay. Tenants would conclude from them that no order is hidden. */
+/**
+ * Throws if new rules would not allow a pending delay. Tenants would conclude from them that no order is
+ * hidden.
+ */
 export async function checkPendingDelays(rows: Rows, { actions, maxNoticeDelayDays }: Rules): Promise<void> {
   const days = actions.disclose === undefined ? 0 : maxNoticeDelayDays;
   for await (const { id, value } of scanAll(rows, orderTable, '')) {

@@ -18,8 +18,8 @@ export const callerOf = (order: string): Caller => ({
 });
 
 /**
- * Encodes an entry of the operator's log, with a copy for the tenant once it has notice. The names are not those of
- * KMS or S3, so the views that tenants read, such as a key's last use, ignore these entries.
+ * Encodes an entry of the operator's log, with a copy for the tenant once it has notice. The names are not
+ * those of KMS or S3, so the views that tenants read, such as a key's last use, ignore these entries.
  */
 export function orderEvent(
   { encodeEvent, clock, region }: OrderParts,

@@ -55,8 +55,8 @@ async function publishAction(parts: OrderParts, order: Order, id: string): Promi
 }
 
 /**
- * Journals the read of an item. The commit requires that the order is unchanged, so a concurrent notice either finds
- * the unpublished read or causes it to be published here.
+ * Journals the read of an item. The commit requires that the order is unchanged, so a concurrent notice
+ * either finds the unpublished read or causes it to be published here.
  */
 export const recordRead = (parts: OrderParts, id: string, item: string, read: Required<OrderItem>['read']) =>
   retryConflicts(async () => {

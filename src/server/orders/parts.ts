@@ -18,7 +18,10 @@ export interface OrderParts extends EventParts {
   readonly keys: OrderKeys;
   /** The state of this process's productions, by order. */
   readonly progress: Map<string, Progress>;
-  /** Returns the state of a production, on whichever node it runs. It is only displayed, and may be seconds old. */
+  /**
+   * Returns the state of a production, on whichever node it runs. It is only displayed, and may be seconds
+   * old.
+   */
   progressOf(order: string): Progress | undefined;
   wakeJobs(): void;
 }

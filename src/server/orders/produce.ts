@@ -1,6 +1,6 @@
 /**
- * Produces the archive of an approved order. Plaintext exists only in memory. After a kill or a failure the job starts
- * again from the first item, because the key of a partial archive is not kept.
+ * Produces the archive of an approved order. Plaintext exists only in memory. After a kill or a failure the
+ * job starts again from the first item, because the key of a partial archive is not kept.
  */
 
 import { createHash, type Hash } from 'node:crypto';
@@ -62,8 +62,8 @@ async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order):
 }
 
 /**
- * After the restored time, the order may have been rejected, or its archive handed over. So it does not run again, and
- * the tenant is told that every item may have been read.
+ * After the restored time, the order may have been rejected, or its archive handed over. So it does not run
+ * again, and the tenant is told that every item may have been read.
  */
 async function abandon(parts: OrderParts, order: Order, signal: AbortSignal): Promise<void> {
   const { id } = order.terms;

@@ -47,7 +47,10 @@ export interface ListedItem extends DisclosureItem {
 
 export interface OrderItem {
   readonly listed: ListedItem;
-  /** It is committed before the first byte enters an archive. `keys` are the ARNs of the KMS keys that were used. */
+  /**
+   * It is committed before the first byte enters an archive. `keys` are the ARNs of the KMS keys that were
+   * used.
+   */
   readonly read?: {
     readonly time: number;
     readonly keys: readonly string[];

@@ -50,7 +50,9 @@ async function parseEntry({ rows }: OrderParts, entry: string) {
     : { resource: bucketArn(bucket), prefix, region: found.value.region };
 }
 
-/** Yields the items of one entry of a scope. Throws ValidationException unless the account owns the resource. */
+/**
+ * Yields the items of one entry of a scope. Throws ValidationException unless the account owns the resource.
+ */
 export async function* listEntry(
   parts: OrderParts,
   account: AccountId,

@@ -1,6 +1,7 @@
 /**
- * Keeps a node with the keys of an earlier seal from writing. `seal rotate` requires that all other nodes are stopped, but
- * one may only be frozen, or may start at that moment. Its rows would get MACs that no other node accepts.
+ * Keeps a node with the keys of an earlier seal from writing. `seal rotate` requires that all other nodes are
+ * stopped, but one may only be frozen, or may start at that moment. Its rows would get MACs that no other
+ * node accepts.
  */
 
 import { ignoreConflict, isConflict } from '../platform/database/conflict.ts';
@@ -13,7 +14,10 @@ import { withCommit } from '../platform/database/with-commit.ts';
 export const endedSeal = (generation: number | undefined): RowState | undefined =>
   generation === undefined ? undefined : { table: endedSealTable.name, id: String(generation), version: 0 };
 
-/** Returns a store that refuses commits once a generation has ended. `generation` returns undefined to allow all. */
+/**
+ * Returns a store that refuses commits once a generation has ended. `generation` returns undefined to allow
+ * all.
+ */
 export function fenceSeal(store: Store, generation: () => number | undefined): Store {
   return withCommit(store, async (change) => {
     const ended = endedSeal(generation());

@@ -94,8 +94,8 @@ export async function lockRotation(
 }
 
 /**
- * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed node leaves
- * its row, so this waits for the next heartbeat or the end of the lease.
+ * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed
+ * node leaves its row, so this waits for the next heartbeat or the end of the lease.
  */
 async function requireNoNodes(rows: Rows, { postgres, waitingFor }: RotatingNode): Promise<void> {
   const since = await postgres.now();
@@ -120,7 +120,10 @@ export const rotationAmongNodes = (node: RotatingNode): RotationGuard => ({
   },
 });
 
-/** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
+/**
+ * Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are
+ * stale.
+ */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   front: RotatingStart,

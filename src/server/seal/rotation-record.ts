@@ -1,4 +1,7 @@
-/** The record that a rotation of the seal writes while the earlier keys are still in force: docs/internals/formats/seal-file.md. */
+/**
+ * The record that a rotation of the seal writes while the earlier keys are still in force:
+ * docs/internals/formats/seal-file.md.
+ */
 import { assertDefined } from '../../base/ids.ts';
 import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
@@ -8,7 +11,10 @@ export type RotationProofs = Readonly<Record<number, string>>;
 
 export interface RotationRecord {
   readonly proofs: RotationProofs;
-  /** The HSM families that existed when the last rotation began. Later ones derive their secret from the new key. */
+  /**
+   * The HSM families that existed when the last rotation began. Later ones derive their secret from the new
+   * key.
+   */
   readonly families: readonly string[];
 }
 

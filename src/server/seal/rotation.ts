@@ -1,6 +1,6 @@
 /**
- * The front's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be repeated after
- * a crash: docs/internals/decisions/seal-slots.md.
+ * The front's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be
+ * repeated after a crash: docs/internals/decisions/seal-slots.md.
  */
 
 import { assertDefined } from '../../base/ids.ts';
@@ -28,7 +28,10 @@ const PAGE = 500;
 const MAC_SIZE = 33;
 const LOG_EVERY = 100_000;
 
-/** Moves the domain state and all rows to new keys. The tokens follow in the background, as after any rotation. */
+/**
+ * Moves the domain state and all rows to new keys. The tokens follow in the background, as after any
+ * rotation.
+ */
 export async function replaceKeys(generation: number, parts: SealRotationParts): Promise<void> {
   const { domain, journal, log, finishAudit } = parts;
   if (domain.inForce.sealGeneration !== generation) await domain.beginSealRotation(generation);

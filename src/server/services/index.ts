@@ -1,4 +1,7 @@
-/** The only list of services. Init files are applied in this order, and a service imports only those before it. */
+/**
+ * The only list of services. Init files are applied in this order, and a service imports only those before
+ * it.
+ */
 
 import type { ServiceDefinition } from '../platform/service/definition.ts';
 import { cloudHsmService } from './cloudhsm/index.ts';

@@ -74,7 +74,10 @@ export const consoleRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns the host of the API's listener or the console's, whichever reaches further. Both carry objects and secrets. */
+/**
+ * Returns the host of the API's listener or the console's, whichever reaches further. Both carry objects and
+ * secrets.
+ */
 export const widestHost = ({ listen, consoleListen }: Pick<Settings, 'listen' | 'consoleListen'>): string =>
   isLoopback(listen.host) && consoleListen !== null && consoleListen !== 'off'
     ? consoleListen.host
@@ -91,7 +94,8 @@ export function consoleProblems(settings: Settings): readonly string[] {
       settings.consoleUrl === null &&
       'console-listen: beyond loopback the console needs TLS: set tls-cert and tls-key, or tls auto. ' +
         'Behind a TLS proxy or a forwarded port, set console-url to the address that browsers use',
-    // Links would begin with this name, which may lead a browser to another machine. Custodians approve only console-url.
+    // Links would begin with this name, which may lead a browser to another machine. Custodians approve only
+    // console-url.
     isRemote &&
       isIP(address.host) === 0 &&
       settings.consoleUrl === null &&

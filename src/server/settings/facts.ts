@@ -1,6 +1,6 @@
 /**
- * Facts about the outside world that only people can know: who is under which law, who has root on which host,
- * who keeps which secret. The custody report reasons with them, naming who declared each and when.
+ * Facts about the outside world that only people can know: who is under which law, who has root on which
+ * host, who keeps which secret. The custody report reasons with them, naming who declared each and when.
  */
 import { parse } from 'yaml';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
@@ -44,8 +44,9 @@ export type FactName = keyof typeof declarable;
 const names = Object.keys(declarable) as readonly FactName[];
 
 /**
- * The allowed values of enumerated arguments. In `chooses(P,Proc,auto|tenant)`, a new build takes effect either
- * automatically or when the tenant acts. In `approve(Act,Group,k)`, the only act that can need approval is using keys.
+ * The allowed values of enumerated arguments. In `chooses(P,Proc,auto|tenant)`, a new build takes effect
+ * either automatically or when the tenant acts. In `approve(Act,Group,k)`, the only act that can need
+ * approval is using keys.
  */
 const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'], act: ['use'] };
 const counts: readonly string[] = ['k', 'days'];

@@ -1,5 +1,6 @@
 /**
- * Reloadable settings. The supervisor reads them, because only it has the flags and environment of `lockholm serve`.
+ * Reloadable settings. The supervisor reads them, because only it has the flags and environment of
+ * `lockholm serve`.
  */
 
 import type { Log } from '../../base/log.ts';

@@ -73,7 +73,9 @@ export const flag: Parser<boolean> = (raw) => {
   throw new NotAllowed('on or off');
 };
 
-/** Returns a parser for integers from `min` to `max` inclusive, given as numbers (YAML) or as decimal strings. */
+/**
+ * Returns a parser for integers from `min` to `max` inclusive, given as numbers (YAML) or as decimal strings.
+ */
 export const integer =
   (min: number, max: number): Parser<number> =>
   (raw) => {
@@ -146,7 +148,10 @@ export const regions: Parser<readonly Region[]> = (raw) => {
   });
 };
 
-/** Parses issuer URLs as in a token's `iss`. Signing keys are fetched from them, so only loopback may use HTTP. */
+/**
+ * Parses issuer URLs as in a token's `iss`. Signing keys are fetched from them, so only loopback may use
+ * HTTP.
+ */
 export const issuers: Parser<readonly string[]> = (raw) => {
   const allowed =
     'issuers such as https://token.actions.githubusercontent.com, as a YAML list or separated by commas';

@@ -7,7 +7,9 @@ export interface SettingRow {
   /** The name in YAML. `--key` is the flag. */
   readonly key: string;
   readonly env: string;
-  /** The placeholder for the flag's value in the help. Empty if it takes no value, absent if there is no flag. */
+  /**
+   * The placeholder for the flag's value in the help. Empty if it takes no value, absent if there is no flag.
+   */
   readonly takes?: string;
   readonly description: string;
   /** In the form that a user would write; a function of the data folder if it depends on that. */

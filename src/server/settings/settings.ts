@@ -1,6 +1,6 @@
 /**
- * Loads the settings of table.ts. A flag overrides a variable, which overrides the file, which overrides the default.
- * The result is one frozen value of plain data, because the front gets it as JSON.
+ * Loads the settings of table.ts. A flag overrides a variable, which overrides the file, which overrides the
+ * default. The result is one frozen value of plain data, because the front gets it as JSON.
  */
 
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -31,7 +31,10 @@ export type { SettingRow } from './row.ts';
 export type { SettingSources } from './sources.ts';
 export type { Settings } from './values.ts';
 
-/** Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the problems. */
+/**
+ * Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the
+ * problems.
+ */
 export function loadSettings(sources: SettingSources): Settings {
   const { flags, env, cwd } = sources;
   const names = { env: settingRows.map((known) => known.env), keys: settingRows.map(({ key }) => key) };
@@ -45,7 +48,8 @@ export function loadSettings(sources: SettingSources): Settings {
     const inOne = inFile.get(setting.key);
     const all = [...givenOutside(setting, sources), ...(inOne === undefined ? [] : [inOne])];
     if (all.length === 0) all.push(byDefault(setting, values, cwd));
-    // The last one wins. Overridden values must be valid too, because they apply once the overriding one is removed.
+    // The last one wins. Overridden values must be valid too, because they apply once the overriding one is
+    // removed.
     for (const found of all.reverse()) {
       try {
         values[setting.name] = setting.parse(found.raw, found.folder);
@@ -78,7 +82,9 @@ export function loadSettings(sources: SettingSources): Settings {
   return freezeSettings(settings);
 }
 
-/** Restricts `--dev` to loopback unless `--dev-open` is set, because any client can read and destroy the data. */
+/**
+ * Restricts `--dev` to loopback unless `--dev-open` is set, because any client can read and destroy the data.
+ */
 function refuseOpenDev(settings: Settings): void {
   const host = widestHost(settings);
   if (!settings.dev || settings.devOpen || isLoopback(host)) return;
@@ -88,7 +94,10 @@ function refuseOpenDev(settings: Settings): void {
   ]);
 }
 
-/** Returns the certificates, keys and passwords that the server reads from files of the operator, by their settings. */
+/**
+ * Returns the certificates, keys and passwords that the server reads from files of the operator, by their
+ * settings.
+ */
 export const namedFilesByName = (settings: Settings) => ({
   tlsCert: settings.tlsCert,
   tlsKey: settings.tlsKey,

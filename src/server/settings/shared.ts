@@ -1,6 +1,7 @@
 /**
- * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They are one
- * row. A start adds the values that it lacks, and a reload replaces them. A node with other values warns, and obeys the row.
+ * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They
+ * are one row. A start adds the values that it lacks, and a reload replaces them. A node with other values
+ * warns, and obeys the row.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -31,7 +32,9 @@ export class SharedSettings {
     this.#ownRoots = ownRoots ?? null;
   }
 
-  /** Applies the row to `live` from now on. `roots` is the content of this node's file of attestation roots. */
+  /**
+   * Applies the row to `live` from now on. `roots` is the content of this node's file of attestation roots.
+   */
   static async open(live: LiveSettings, rows: FrontRows, roots: string | undefined, log: Log) {
     const settings = new SharedSettings(live, rows, roots);
     await settings.#write((stored) => ({ ...settings.#own(), ...stored }));

@@ -42,7 +42,10 @@ export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: 
   if (problems.length > 0) throw new SettingsError(problems);
 }
 
-/** Returns a YAML file's values by key. Throws SettingsError if it is unreadable, malformed or has unknown keys. */
+/**
+ * Returns a YAML file's values by key. Throws SettingsError if it is unreadable, malformed or has unknown
+ * keys.
+ */
 export function readYaml(
   file: string,
   cwd: string,

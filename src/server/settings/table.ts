@@ -1,6 +1,6 @@
 /**
- * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables and the
- * keys of the YAML file come from it. `npm run generate` writes docs/reference/settings.md from it.
+ * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables
+ * and the keys of the YAML file come from it. `npm run generate` writes docs/reference/settings.md from it.
  */
 
 import { levels } from '../../base/log.ts';

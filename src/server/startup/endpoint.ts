@@ -13,8 +13,8 @@ export const hostAndPort = ({ host, port }: ListenAddress): string =>
   `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 
 /**
- * Listens on the host. For `localhost` that means both loopback addresses, because clients may try either first; a
- * machine without IPv6 has only one. Resolves with the port.
+ * Listens on the host. For `localhost` that means both loopback addresses, because clients may try either
+ * first; a machine without IPv6 has only one. Resolves with the port.
  */
 export async function listenOn(
   address: ListenAddress,

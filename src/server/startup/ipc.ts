@@ -16,14 +16,16 @@ export const DRILL_ARGUMENT = 'drill';
 
 /**
  * Messages to the front. A new socket replaces any older one to the same process.
- * - `settings`: always the first message. `wasReady` is true if an earlier front of this server has served clients.
+ * - `settings`: always the first message. `wasReady` is true if an earlier front of this server has served
+ *   clients.
  * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
  * - `reloaded`: the result of reloading the settings.
  * - `seal`: the answer to the front's call with this id.
  * - `ping`: answer with `pong` immediately.
- * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another front will follow.
+ * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another
+ *   front will follow.
  */
 export type ToFront =
   | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
@@ -39,13 +41,15 @@ export type ToFront =
 /**
  * Messages to the supervisor.
  * - `pair-lost`: the socket to that engine has closed; requests a new one.
- * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the host.
+ * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the
+ *   host.
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
  * - `drill`: what the front of a drill has read so far.
  * - `refused`: the front cannot start until the operator fixes the problem in `message`.
- * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if it is not.
+ * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if
+ *   it is not.
  */
 export type FromFront =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
@@ -77,7 +81,10 @@ export interface FrontChannel {
   drain(isStop: boolean): void;
 }
 
-/** Handles the messages of the supervisor. MUST be called once, before the first await of the front's main module. */
+/**
+ * Handles the messages of the supervisor. MUST be called once, before the first await of the front's main
+ * module.
+ */
 export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
   const settings = Promise.withResolvers<JsonObject>();
   let wasReady = false;

@@ -23,7 +23,9 @@ export function httpServer(
   return server.setTimeout(TIMEOUT_MS);
 }
 
-/** Reports the server as alive but not ready, until the returned function is called. Rejects with ListenError. */
+/**
+ * Reports the server as alive but not ready, until the returned function is called. Rejects with ListenError.
+ */
 export async function answerProbes(
   address: ListenAddress,
   problem: 'Sealed' | 'Starting' | 'Held',

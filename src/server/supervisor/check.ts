@@ -1,4 +1,7 @@
-/** `lockholm serve --check`: reads the files that the settings name. It changes nothing, and so can run beside the server. */
+/**
+ * `lockholm serve --check`: reads the files that the settings name. It changes nothing, and so can run beside
+ * the server.
+ */
 
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
@@ -9,7 +12,10 @@ import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import { namedFiles, type Settings } from '../settings/settings.ts';
 import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
-/** Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no port. */
+/**
+ * Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no
+ * port.
+ */
 export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
   const { data, store } = settings;
   const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
@@ -25,7 +31,10 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
   return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
 }
 
-/** The option `uid` of `spawnSync` would drop the user's other groups, such as ssl-cert. A user without a name has none. */
+/**
+ * The option `uid` of `spawnSync` would drop the user's other groups, such as ssl-cert. A user without a name
+ * has none.
+ */
 const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
 try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }
 process.setgid(+gid);

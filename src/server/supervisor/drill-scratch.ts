@@ -1,7 +1,7 @@
 /**
- * The folder that a drill restores into. It is encrypted like the data folder, but a forgotten copy would keep keys that
- * are later destroyed. So the drill removes it; after a kill, a second process does; and after a power cut, the next
- * drill or start does, which finds it by the link `drill` in the data folder.
+ * The folder that a drill restores into. It is encrypted like the data folder, but a forgotten copy would
+ * keep keys that are later destroyed. So the drill removes it; after a kill, a second process does; and after
+ * a power cut, the next drill or start does, which finds it by the link `drill` in the data folder.
  */
 
 import { spawn } from 'node:child_process';
@@ -18,13 +18,19 @@ const PREFIX = 'lockholm-drill-';
 const linkPath = (data: string): string => join(data, 'drill');
 const hasLink = async (data: string) => (await lstat(linkPath(data)).catch(ignoreMissing))?.isSymbolicLink();
 
-/** Its standard input ends when the drill does. The drill's children may write for a moment longer, so it repeats. */
+/**
+ * Its standard input ends when the drill does. The drill's children may write for a moment longer, so it
+ * repeats.
+ */
 const CLEANER = `
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
   const remove = () => fs.rm(process.argv[1], { recursive: true, force: true, maxRetries: 5 }, () => {});
   process.stdin.resume().on('close', () => [0, 1000, 5000].forEach((ms) => setTimeout(remove, ms)));`;
 
-/** Creates a private folder in `parent`, which `closing` removes. Rejects if another drill uses the data folder. */
+/**
+ * Creates a private folder in `parent`, which `closing` removes. Rejects if another drill uses the data
+ * folder.
+ */
 export async function createScratch(data: string, parent: string, closing: AsyncDisposableStack) {
   const unlock = await tryLock(data);
   if (unlock === undefined) throw new Error(`Another drill is running on ${data}. Wait until it has ended.`);

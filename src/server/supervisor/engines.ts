@@ -24,7 +24,9 @@ export interface EnginesOptions {
   openSeal(): SealKeys;
   /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
   readonly isRotating?: boolean;
-  /** Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far. */
+  /**
+   * Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far.
+   */
   onPair(lane: Lane, socket: Socket, restarts: number): void;
   /** Called when an engine stops answering health checks, and when it resumes. */
   onSilent?(lane: Lane, silent: boolean): void;
@@ -51,8 +53,8 @@ const SEAL_FD = 3;
 const GRACE_MS = 1_000;
 
 /**
- * Supervises both engines. At startup the slow engine gets the seal. After that a running engine unseals the other one,
- * and the seal is reopened only if neither has the root key.
+ * Supervises both engines. At startup the slow engine gets the seal. After that a running engine unseals the
+ * other one, and the seal is reopened only if neither has the root key.
  */
 export class Engines {
   readonly #options: EnginesOptions;
@@ -161,7 +163,9 @@ export class Engines {
     return true;
   }
 
-  /** The slow engine may be waiting for the root key of a fast one that just ended: restart it with the seal. */
+  /**
+   * The slow engine may be waiting for the root key of a fast one that just ended: restart it with the seal.
+   */
   #freeStrandedSlowLane(): void {
     const { slow } = this.#engines;
     if (!slow.holdsRoot) slow.child.kill();

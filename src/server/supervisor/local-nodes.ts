@@ -1,6 +1,6 @@
 /**
- * `--nodes`: several nodes in one `lockholm serve`. Each has its own supervisor, front and engines. They share the open
- * seal, and the kernel spreads connections over them (SO_REUSEPORT).
+ * `--nodes`: several nodes in one `lockholm serve`. Each has its own supervisor, front and engines. They
+ * share the open seal, and the kernel spreads connections over them (SO_REUSEPORT).
  */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
@@ -15,7 +15,10 @@ import { type Supervisor, type SupervisorOptions, startSupervisor } from './supe
 /** The settings in which a node differs from what the operator gave. */
 export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;
 
-/** Returns the place of each node. The first has the data folder itself, so commands reach it. Rejects with ListenError. */
+/**
+ * Returns the place of each node. The first has the data folder itself, so commands reach it. Rejects with
+ * ListenError.
+ */
 export async function placeNodes(settings: Settings, data: string): Promise<readonly NodePlace[]> {
   const { nodes, listen, xksListen, adminListen } = settings;
   if (nodes === 1) return [{ data }];
@@ -32,7 +35,10 @@ export async function placeNodes(settings: Settings, data: string): Promise<read
   }));
 }
 
-/** Binds the address exclusively once, or the nodes could share it with those of another server. Resolves port 0. */
+/**
+ * Binds the address exclusively once, or the nodes could share it with those of another server. Resolves
+ * port 0.
+ */
 async function share(address: ListenAddress, flag: string): Promise<ListenAddress> {
   const port = await explainListenError(address, listenOn(address, listenOnce), flag);
   return { ...address, port, reusePort: true };

@@ -1,7 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
-/** Returns the id by which a server recognizes the data of a host, creating its file if needed. It is not a secret. */
+/**
+ * Returns the id by which a server recognizes the data of a host, creating its file if needed. It is not a
+ * secret.
+ */
 export async function ensureMachineId(path: string): Promise<string> {
   const known = await readFileIfExists(path);
   if (known !== undefined) return known.trim();

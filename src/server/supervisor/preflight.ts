@@ -1,6 +1,6 @@
 /**
- * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the data folder
- * is missing, because recreating that part would hide the loss.
+ * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the
+ * data folder is missing, because recreating that part would hide the loss.
  */
 
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
@@ -43,17 +43,22 @@ export async function checkEveryStart(settings: Settings): Promise<void> {
 }
 
 /**
- * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open the data.
+ * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open
+ * the data.
  */
 export const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
 
-/** On a first start, checks the seal, the repository and the listen address. Rejects with advice for the operator. */
+/**
+ * On a first start, checks the seal, the repository and the listen address. Rejects with advice for the
+ * operator.
+ */
 export async function checkFirstStart(settings: Settings): Promise<void> {
   const { data, listen } = settings;
   if (hasMarkerFile(data)) return;
   checkSeal(settings);
-  // A server that has data starts without its repository, so that it can still decrypt. A new node may have data.
+  // A server that has data starts without its repository, so that it can still decrypt. A new node may have
+  // data.
   if (settings.store === null && !holdsData(data)) await checkRepository(settings);
   await explainListenError(
     listen,
@@ -69,7 +74,9 @@ export async function checkRepository({ backup }: Settings): Promise<void> {
   });
 }
 
-/** Throws unless the certificates and keys can be read. Only the front opens them, and checks their content. */
+/**
+ * Throws unless the certificates and keys can be read. Only the front opens them, and checks their content.
+ */
 export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
   const files = {
     'tls-cert': tlsCert,
@@ -95,8 +102,8 @@ export function checkSeal({ seal, data }: Settings): void {
 }
 
 /**
- * Throws unless a node of several can start. It never creates a seal: the database may need another one, and the only
- * copy would be lost with the node.
+ * Throws unless a node of several can start. It never creates a seal: the database may need another one, and
+ * the only copy would be lost with the node.
  */
 function checkNodeStart({ data, seal }: Settings): void {
   if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
@@ -131,8 +138,8 @@ const RESTORE =
   'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER`';
 
 /**
- * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first start creates
- * them in that order, so a later one proves that the earlier ones existed.
+ * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first
+ * start creates them in that order, so a later one proves that the earlier ones existed.
  */
 export function requireWholeFolder(data: string): void {
   const store = storePath(data);

@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
- * owns the HSMs.
+ * `lockholm hsm host`: runs HSMs on a machine of their own, for a server on another machine. The owner of
+ * this machine owns the HSMs.
  */
 
 import { existsSync } from 'node:fs';
@@ -37,7 +37,10 @@ export const inspectHostFolder = async (data: string): Promise<HostFolder> => ({
   backupTarget: await readBackupTarget(data),
 });
 
-/** Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any HSM. */
+/**
+ * Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any
+ * HSM.
+ */
 export async function serveHsms(
   settings: Pick<Settings, 'data' | 'seal' | 'listen' | 'devices'>,
   backupTarget: BackupTarget,

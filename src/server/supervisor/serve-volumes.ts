@@ -45,7 +45,8 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
     log,
     backoff: defaultBackoff,
   });
-  // The owner outlasts restarts, because a restored copy of its database would remove volumes that are in use.
+  // The owner outlasts restarts, because a restored copy of its database would remove volumes that are in
+  // use.
   const ownerFile = join(data, 'volume-host-owner');
   const owner = (await readFileIfExists(ownerFile))?.trim();
   let recorded = owner === undefined ? undefined : Promise.resolve();

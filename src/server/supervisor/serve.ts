@@ -44,7 +44,8 @@ const frontEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  // The front fetches keys from OpenID Connect issuers, whose certificates may come from the operator's own CA.
+  // The front fetches keys from OpenID Connect issuers, whose certificates may come from the operator's own
+  // CA.
   ...(NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS }),
 };
 
@@ -63,8 +64,8 @@ export const frontProgram = (settings: Settings) => ({
 });
 
 /**
- * Starts the server. `read` is called to reload the settings, and throws if they are invalid. If a startup check fails,
- * rejects with advice for the operator before any process is started.
+ * Starts the server. `read` is called to reload the settings, and throws if they are invalid. If a startup
+ * check fails, rejects with advice for the operator before any process is started.
  */
 export async function serve(
   settings: Settings,
@@ -82,7 +83,8 @@ export async function serve(
   await removeAbandonedScratch(data).catch((error: unknown) =>
     createLog('supervisor')('drill-copy-not-removed', { reason: messageOf(error) }),
   );
-  // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a start.
+  // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a
+  // start.
   const nextSeal = settings.store === null ? undefined : nextSealPath(data);
   if (nextSeal !== undefined) rmSync(nextSeal, { force: true });
   const seal = new ServerSeal(settings.seal, read, nextSeal);
@@ -202,8 +204,8 @@ function reloader(
 const plainData = (settings: Settings): JsonObject => JSON.parse(JSON.stringify(settings)) as JsonObject;
 
 /**
- * If another program started the server with an IPC channel, as `npm run up` does, the server stops when that program
- * ends.
+ * If another program started the server with an IPC channel, as `npm run up` does, the server stops when that
+ * program ends.
  */
 function stopWithParent(stop: () => void): void {
   if (process.channel === undefined) return;

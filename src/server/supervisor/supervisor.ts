@@ -29,7 +29,10 @@ export interface SupervisorOptions {
   readonly front: {
     readonly main: string;
     readonly argv: readonly string[];
-    /** Sent as the first IPC message. Arguments would be visible to all users of the machine, and limited in length. */
+    /**
+     * Sent as the first IPC message. Arguments would be visible to all users of the machine, and limited in
+     * length.
+     */
     readonly settings: JsonObject;
     readonly env: Readonly<NodeJS.ProcessEnv>;
   };
@@ -64,7 +67,10 @@ export interface SupervisorOptions {
 }
 
 export interface Supervisor {
-  /** Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error or an incomplete backup. */
+  /**
+   * Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error or an
+   * incomplete backup.
+   */
   readonly stopped: Promise<number>;
   /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
   stop(): void;
@@ -76,7 +82,10 @@ export interface Supervisor {
 }
 
 const DRAIN_MS = 10_000;
-/** The front enforces the limits for requests and for the backup. This time lets it close and report afterwards. */
+/**
+ * The front enforces the limits for requests and for the backup. This time lets it close and report
+ * afterwards.
+ */
 const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
@@ -84,9 +93,11 @@ const signals = ['SIGTERM', 'SIGINT'] as const;
 const FRONT_FLAGS = [
   // This signal opens a debugger, whose port is open to every user of the machine.
   '--disable-sigusr1',
-  // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two seconds.
+  // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two
+  // seconds.
   '--initial-old-space-size=128',
-  // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for new objects.
+  // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for
+  // new objects.
   '--heap-growing-percent=50',
   // Half of this saves 35 MiB, but small uploads then take a tenth more CPU time.
   '--max-semi-space-size=32',
@@ -110,7 +121,9 @@ class Running implements Supervisor {
   readonly #volumes: VolumeProcess;
   readonly #finished: (code: number) => void;
   readonly #onSignal = (): void => this.stop();
-  /** SIGHUP reloads the settings. On a terminal it means that the terminal was closed, so it stops the server. */
+  /**
+   * SIGHUP reloads the settings. On a terminal it means that the terminal was closed, so it stops the server.
+   */
   readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.reload();
   /** The settings for the next start of the front. */
   #settings: JsonObject;

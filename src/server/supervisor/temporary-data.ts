@@ -1,6 +1,6 @@
 /**
- * `--data :memory:`: a data folder that lasts for one run. It is created in /dev/shm if that has enough space, so that
- * commits do not wait for a disk, and otherwise in the system's temporary folder.
+ * `--data :memory:`: a data folder that lasts for one run. It is created in /dev/shm if that has enough
+ * space, so that commits do not wait for a disk, and otherwise in the system's temporary folder.
  */
 import { accessSync, constants, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,10 @@ import type { RunningServer } from './running-server.ts';
 const MIN_FREE_BYTES = 1024 ** 3;
 const NAME = /^lockholm-run-([0-9]+)-/;
 
-/** Calls `serve` with a new temporary data folder, and removes the folder when the server stops or fails to start. */
+/**
+ * Calls `serve` with a new temporary data folder, and removes the folder when the server stops or fails to
+ * start.
+ */
 export async function inTemporaryFolder(
   serve: (data: string) => Promise<RunningServer>,
 ): Promise<RunningServer> {

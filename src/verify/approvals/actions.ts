@@ -1,4 +1,6 @@
-/** What people sign to approve an action, and the record of that action: docs/internals/formats/approvals.md. */
+/**
+ * What people sign to approve an action, and the record of that action: docs/internals/formats/approvals.md.
+ */
 
 import { DAY_MS } from '../../base/clock.ts';
 import type { AccountId } from '../../base/ids.ts';
@@ -16,7 +18,10 @@ export type Statement = {
   readonly input: JsonObject;
   /** The sentences that approvers read. */
   readonly effects: readonly string[];
-  /** A hash of the versions of what `effects` describe. Only the server compares it, and earlier statements lack it. */
+  /**
+   * A hash of the versions of what `effects` describe. Only the server compares it, and earlier statements
+   * lack it.
+   */
   readonly state?: string;
   readonly requester: string;
   readonly reason: string;
@@ -53,7 +58,10 @@ export const REQUEST_DAYS = 7;
 /** The clocks of the server and of an approver may differ by this much. */
 const SKEW_MS = 3_600_000;
 
-/** Returns why a request is not valid at `now`, or undefined. The requester can edit its date before anyone signs. */
+/**
+ * Returns why a request is not valid at `now`, or undefined. The requester can edit its date before anyone
+ * signs.
+ */
 export function dateProblem({ notAfter }: Statement, now: number): string | undefined {
   const left = Date.parse(notAfter) - now;
   // The negation also refuses a date that cannot be parsed.

@@ -1,11 +1,17 @@
-/** The entries of a log that need an approval once the server has custodians: docs/internals/formats/approvals.md, "Replay". */
+/**
+ * The entries of a log that need an approval once the server has custodians:
+ * docs/internals/formats/approvals.md, "Replay".
+ */
 
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 import type { Statement } from './actions.ts';
 import type { CoveredAction } from './rules.ts';
 
-/** Each operation has the entry of the rules that applies. One that the server drops MUST stay, because logs keep it. */
+/**
+ * Each operation has the entry of the rules that applies. One that the server drops MUST stay, because logs
+ * keep it.
+ */
 export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
   ['AcceptRows', 'restore'],
   ['AcknowledgeClock', 'clock'],
@@ -37,10 +43,14 @@ export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 /** These entries exist only for an order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
 
-/** The operations of these actions concern one account. `ResumeAccount` does too, and names it in its input. */
+/**
+ * The operations of these actions concern one account. `ResumeAccount` does too, and names it in its input.
+ */
 const FOR_ONE_ACCOUNT: readonly CoveredAction[] = ['accounts', 'credentials', 'disclose', 'policy-reset'];
 
-/** Returns whether the signers approved an action on this account. The operator's log has the actions on all. */
+/**
+ * Returns whether the signers approved an action on this account. The operator's log has the actions on all.
+ */
 export function isForAccount({ action, input, effects }: Statement, account: string): boolean {
   if (account === OPERATOR_ACCOUNT) return true;
   if (input.AccountId !== undefined) return input.AccountId === account;
@@ -52,7 +62,8 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
-  // A repeated promotion only completes the first, and a claim needed no approval at commit 3af76ff0. No account has a copy of either.
+  // A repeated promotion only completes the first, and a claim needed no approval at commit 3af76ff0. No
+  // account has a copy of either.
   return (
     ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&
     envelope.account === OPERATOR_ACCOUNT &&

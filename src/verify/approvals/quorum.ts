@@ -20,7 +20,9 @@ export function quorumFor({ actions }: Rules, action: CoveredAction): Quorum {
 export const mayApprove = ({ roles }: Person, quorum: Quorum): boolean =>
   approvingRoles.some((role) => quorum[role] !== undefined && roles.includes(role));
 
-/** Whether the people fill every place of the quorum, one place each. For two roles, this is Hall's condition. */
+/**
+ * Whether the people fill every place of the quorum, one place each. For two roles, this is Hall's condition.
+ */
 export function meetsQuorum(people: readonly Person[], quorum: Quorum): boolean {
   const places = approvingRoles.reduce((sum, role) => sum + (quorum[role] ?? 0), 0);
   return (

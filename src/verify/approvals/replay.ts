@@ -61,15 +61,25 @@ export class ApprovalCheck {
   /** For each account and approval, the id of the event that spent it. */
   readonly #spent = new Map<string, string>();
   readonly #approvedOrders = new Set<string>();
-  /** For each order whose approval has not come yet, its first entry. A delayed notice precedes the approval. */
+  /**
+   * For each order whose approval has not come yet, its first entry. A delayed notice precedes the approval.
+   */
   readonly #awaitedOrders = new Map<string, string>();
   /** For each reason, the first entry that it applies to. */
   readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
-  /** Whether the replay has had every entry since the account was created, or since before there were custodians. */
+  /**
+   * Whether the replay has had every entry since the account was created, or since before there were
+   * custodians.
+   */
   #isWhole = false;
-  /** A digest that states new rules before their `PutRules`, which can commit while the digest is being built. */
+  /**
+   * A digest that states new rules before their `PutRules`, which can commit while the digest is being built.
+   */
   #ahead: { readonly rules: string; readonly name: string } | undefined;
-  /** The first contradiction that a lost entry would explain. It fails the check at the end, unless the loss is accepted. */
+  /**
+   * The first contradiction that a lost entry would explain. It fails the check at the end, unless the loss
+   * is accepted.
+   */
   #contradiction: { readonly name: string; readonly problem: string } | undefined;
 
   /** `rules` are the texts of the current rules and of earlier ones. Throws TlogError if one is malformed. */
@@ -216,7 +226,10 @@ export class ApprovalCheck {
     return seen;
   }
 
-  /** The notice of a delayed order repeats an approval from an earlier time, and so perhaps under earlier rules. */
+  /**
+   * The notice of a delayed order repeats an approval from an earlier time, and so perhaps under earlier
+   * rules.
+   */
   #addDelayed(rules: string, { envelope }: ParsedEvent, name: string): void {
     if (this.#rules.wasInForce(rules)) {
       if (!this.#rules.allowsNotice(rules, Date.parse(envelope.time))) this.#leaveUnchecked('late', name);

@@ -42,7 +42,10 @@ const schema = Type.Object(
 
 const invalid = (problem: string) => validationError(`The rules are refused: ${problem}.`);
 
-/** Parses rules in JSON, and drops the comments of their keys. Throws ValidationException with the first problem. */
+/**
+ * Parses rules in JSON, and drops the comments of their keys. Throws ValidationException with the first
+ * problem.
+ */
 export function parseRules(text: string): Rules {
   const { maxNoticeDelayDays = 0, actions, ...file } = parseDocument(schema, text, 'rules');
   const people = distinctPeople(file.people);
@@ -98,7 +101,10 @@ function quorumProblem(quorum: Quorum, people: readonly Person[], toChange: Quor
   );
 }
 
-/** Whether the others can request and approve, and leave a reviewer out. A reviewer can get a new key afterwards. */
+/**
+ * Whether the others can request and approve, and leave a reviewer out. A reviewer can get a new key
+ * afterwards.
+ */
 function canAct(people: readonly Person[], lost: Person, quorum: Quorum): boolean {
   return people
     .filter(({ roles: held }) => held.includes('reviewer'))

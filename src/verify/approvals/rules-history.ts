@@ -1,12 +1,12 @@
 /**
- * Follows which rules were in force along a log. Rules are named by their hash, and the empty hash means that the server
- * had no custodians.
+ * Follows which rules were in force along a log. Rules are named by their hash, and the empty hash means that
+ * the server had no custodians.
  *
- * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger. Rules
- * therefore count only if the log put them in force. The replay may begin in the middle of a server's life: the account
- * is younger, or its first entries have expired. The first action then shows the rules, and each later one must agree
- * with it or with a `PutRules` since. Until an action has shown them, the digests do: each states the rules at
- * the time when it was written, which is after its entries.
+ * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger.
+ * Rules therefore count only if the log put them in force. The replay may begin in the middle of a server's
+ * life: the account is younger, or its first entries have expired. The first action then shows the rules, and
+ * each later one must agree with it or with a `PutRules` since. Until an action has shown them, the digests
+ * do: each states the rules at the time when it was written, which is after its entries.
  */
 import { hash } from 'node:crypto';
 import { DAY_MS } from '../../base/clock.ts';
@@ -33,7 +33,10 @@ export class RulesHistory {
   readonly #stated = new Set<string>();
   readonly #texts = new Map<string, Rules>();
 
-  /** `texts` are rules in JSON. They are found by their hash, so their source need not be trusted. Throws TlogError. */
+  /**
+   * `texts` are rules in JSON. They are found by their hash, so their source need not be trusted. Throws
+   * TlogError.
+   */
   constructor(texts: readonly string[]) {
     try {
       for (const text of texts) this.#keep(parseRules(text));
@@ -63,7 +66,10 @@ export class RulesHistory {
     return name === (this.inForce ?? name);
   }
 
-  /** Returns whether the named rules would be the first that an entry shows, and differ from those of the digests. */
+  /**
+   * Returns whether the named rules would be the first that an entry shows, and differ from those of the
+   * digests.
+   */
   isSurprising(name: string): boolean {
     return this.inForce === undefined && name !== (this.lastStated ?? name);
   }
@@ -73,7 +79,10 @@ export class RulesHistory {
     this.enacted.add(name);
   }
 
-  /** Returns whether the notice of an order can come at `time`, if the order was approved under the named rules. */
+  /**
+   * Returns whether the notice of an order can come at `time`, if the order was approved under the named
+   * rules.
+   */
   allowsNotice(name: string, time: number): boolean {
     const days = Math.max(0, ...this.since(name).map(({ maxNoticeDelayDays }) => maxNoticeDelayDays));
     // The job that gives notice may run late.

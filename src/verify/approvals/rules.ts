@@ -23,7 +23,9 @@ export const approvingRoles = ['custodian', 'counsel'] as const;
 export const roles = [...approvingRoles, 'reviewer', 'operator'] as const;
 export type Role = (typeof roles)[number];
 
-/** The number of approvals from each role. The requester never counts, and each person counts for one role. */
+/**
+ * The number of approvals from each role. The requester never counts, and each person counts for one role.
+ */
 export type Quorum = Readonly<Partial<Record<(typeof approvingRoles)[number], number>>>;
 
 export interface Person {

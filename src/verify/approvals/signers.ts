@@ -1,4 +1,7 @@
-/** Decides whether the right people signed a request or a finding. Every refusal is an ApprovalRefusedException. */
+/**
+ * Decides whether the right people signed a request or a finding. Every refusal is an
+ * ApprovalRefusedException.
+ */
 
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';

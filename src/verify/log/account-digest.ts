@@ -1,4 +1,7 @@
-/** The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md, "Digests". */
+/**
+ * The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md,
+ * "Digests".
+ */
 
 import { createHash } from 'node:crypto';
 import { accountInArn } from '../../base/ids.ts';
@@ -18,7 +21,10 @@ export type AccountDigest = {
   readonly hash: string;
   /** The leaf hash of the previous digest's entry; empty for the first. */
   readonly previous: string;
-  /** The index before which none of its entries lies. Digests of earlier versions have neither this nor `journal`. */
+  /**
+   * The index before which none of its entries lies. Digests of earlier versions have neither this nor
+   * `journal`.
+   */
   readonly start?: number;
   readonly journal?: JournalState;
 };
@@ -44,8 +50,8 @@ const FAILED = Buffer.from('"errorCode":');
 const SHARED = Buffer.from('"shared":');
 
 /**
- * Whether digests cover an entry, whose envelope the account may then read: docs/internals/decisions/tenant-proofs.md. Digests are
- * chained instead.
+ * Whether digests cover an entry, whose envelope the account may then read:
+ * docs/internals/decisions/tenant-proofs.md. Digests are chained instead.
  */
 export function isDigested(entry: WithEnvelope): boolean {
   if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
@@ -62,7 +68,10 @@ export function digestHash(leaves: Iterable<Uint8Array>): string {
   return sum.digest('hex');
 }
 
-/** Parses the body of a digest. The caller MUST have compared it with the hash in its envelope. Throws TlogError. */
+/**
+ * Parses the body of a digest. The caller MUST have compared it with the hash in its envelope. Throws
+ * TlogError.
+ */
 export function parseDigest(entry: Pick<EntryBytes, 'body'>): AccountDigest {
   const malformed = new TlogError('malformed', 'the body of a digest is erased or malformed');
   let data: Readonly<Record<string, unknown>>;

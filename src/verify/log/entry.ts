@@ -42,7 +42,10 @@ export interface Envelope {
   readonly region: string;
   readonly requestId: string;
   readonly resources: readonly string[];
-  /** The id of the caller's event. Set only if other accounts have copies, both in the original and in the copies. */
+  /**
+   * The id of the caller's event. Set only if other accounts have copies, both in the original and in the
+   * copies.
+   */
   readonly shared?: string;
   readonly source: string;
   readonly time: string;
@@ -144,7 +147,9 @@ const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
 export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
   isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
 
-/** The keys of a body are sorted and quotes in values are escaped, so the last match is the caller's identity. */
+/**
+ * The keys of a body are sorted and quotes in values are escaped, so the last match is the caller's identity.
+ */
 const ACCESS_KEY_FIELD = Buffer.from('"userIdentity":{"accessKeyId":"');
 const PRINCIPAL_FIELD = Buffer.from('"principalId":"');
 /** Extracts the caller's ids without parsing the body, because startup reads many entries. */

@@ -37,7 +37,8 @@ export interface VerifiedEntries {
 
 /**
  * Checks every tile, and every entry from `first` on. Rejects with TlogError, which names the first that is
- * wrong, or with the error of a read. `progress` is called with an index, and `onEntry` with each intact entry.
+ * wrong, or with the error of a read. `progress` is called with an index, and `onEntry` with each intact
+ * entry.
  */
 export async function verifyEntries(
   tree: TileTree,

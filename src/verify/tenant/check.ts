@@ -38,7 +38,10 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   readonly saved: Saved;
 }
 
-/** Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant decides. */
+/**
+ * Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant
+ * decides.
+ */
 export class UnacceptedLoss extends TlogError {}
 
 /** The evidence was collected for another saved state, or for none. That says nothing against the server. */
@@ -141,8 +144,9 @@ function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: Veri
 }
 
 /**
- * Returns why the evidence lacks older entries, if it does. The head is not signed, so it can never explain that. Only
- * the last digest can, or the saved check. Throws TlogError if the last digest shows that the server has those entries.
+ * Returns why the evidence lacks older entries, if it does. The head is not signed, so it can never explain
+ * that. Only the last digest can, or the saved check. Throws TlogError if the last digest shows that the
+ * server has those entries.
  */
 function explainBeginning(
   { First, From }: Head,

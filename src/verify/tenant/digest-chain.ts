@@ -37,7 +37,10 @@ interface OpenDigest extends AccountDigest {
   given: number;
 }
 
-/** The operator's events that may have undone a tenant's changes, by the member of Tally that has their last time. */
+/**
+ * The operator's events that may have undone a tenant's changes, by the member of Tally that has their last
+ * time.
+ */
 const ROLLBACKS = [
   ['rowsAccepted', 'AcceptRows'],
   ['logAccepted', 'BeginNewLog'],
@@ -48,13 +51,18 @@ const mismatch = (problem: string) => new TlogError('mismatch', problem);
 /** A check names this many gaps, the oldest ones. */
 const GAPS_MAX = 100;
 
-/** The operator's actions can concern several accounts, and summaries of throttled calls can name their keys. */
+/**
+ * The operator's actions can concern several accounts, and summaries of throttled calls can name their keys.
+ */
 const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
   type === 'LockholmEvent' &&
   (name === 'CallsThrottled' || (!name.includes('Order') && String(inBody).includes('resources')));
 
 export class DigestChain {
-  /** This and the other results hold only once `end` has returned, and the last digest is proved to be in the tree. */
+  /**
+   * This and the other results hold only once `end` has returned, and the last digest is proved to be in the
+   * tree.
+   */
   readonly tally: Tally = { entries: 0, orders: 0, withoutBody: 0 };
   /** The times from which the server has recorded that calls may be missing. */
   readonly gaps: { readonly from: string; readonly to: string }[] = [];
@@ -62,7 +70,10 @@ export class DigestChain {
   isFresh = false;
   /** Whether that call found rows of the account that the server refuses. */
   hasRefusedRows = false;
-  /** The length of the shortest prefix of the journal whose removal would explain what the evidence lacks, or 0. */
+  /**
+   * The length of the shortest prefix of the journal whose removal would explain what the evidence lacks,
+   * or 0.
+   */
   missingBefore = 0;
   /** Whether the chain includes the saved digest. */
   isLinked = false;
@@ -139,7 +150,10 @@ export class DigestChain {
     this.gaps.push({ from: String(from), to: String(to) });
   }
 
-  /** A proxy could repeat the nonce with its own key, and answer with its own log. With `--dev`, calls may name no key. */
+  /**
+   * A proxy could repeat the nonce with its own key, and answer with its own log. With `--dev`, calls may
+   * name no key.
+   */
   #isOwnCall(body: ParsedEvent['body']): boolean {
     const caller = body?.userIdentity?.accessKeyId;
     return caller === undefined || caller === (this.#accessKeyId ?? caller);

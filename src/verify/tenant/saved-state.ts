@@ -1,4 +1,7 @@
-/** The state that a tenant keeps from its last successful check: docs/internals/formats/evidence.md, "Saved state". */
+/**
+ * The state that a tenant keeps from its last successful check: docs/internals/formats/evidence.md, "Saved
+ * state".
+ */
 import Type, { type Static } from 'typebox';
 import { replaySchema } from '../approvals/saved-replay.ts';
 

@@ -9,7 +9,10 @@ import {
   quoteLinesForShell,
 } from '../../../src/base/text/printable.ts';
 
-/** Each as a caller might send it: escape, CSI in one character, delete, overrides, isolates, zero widths, tags. */
+/**
+ * Each as a caller might send it: escape, CSI in one character, delete, overrides, isolates, zero widths,
+ * tags.
+ */
 const steering = [
   '\u001b[2J',
   '\u009b2J',

@@ -1,7 +1,10 @@
 import { BridgedCluster } from '../../../src/cli/hsm-bridge/cluster.ts';
 import type { TestCluster } from '../../support/hsm-cluster.ts';
 
-/** Returns the bridge's view of a test's HSMs, and the lines that it logs. Its first login goes to the first HSM. */
+/**
+ * Returns the bridge's view of a test's HSMs, and the lines that it logs. Its first login goes to the first
+ * HSM.
+ */
 export function bridgeTo(hsms: TestCluster): { readonly cluster: BridgedCluster; readonly log: string[] } {
   const log: string[] = [];
   const cluster = new BridgedCluster({

@@ -1,6 +1,7 @@
 /**
- * `npm run soak -- pkcs11`: runs PyPI's pkcs11-check against a cluster and against SoftHSM, both behind the same p11-kit.
- * It lists the cases that the cluster does not pass, and fails if it passes fewer than 95 % as many as SoftHSM.
+ * `npm run soak -- pkcs11`: runs PyPI's pkcs11-check against a cluster and against SoftHSM, both behind the
+ * same p11-kit. It lists the cases that the cluster does not pass, and fails if it passes fewer than 95 % as
+ * many as SoftHSM.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,7 @@
 /**
- * An application that encrypts messages of the given sizes through a module, each with one C_Encrypt, and prints the
- * length of each ciphertext or the error. It is a process of its own, because calls of a module block.
+ * An application that encrypts messages of the given sizes through a module, each with one C_Encrypt, and
+ * prints the length of each ciphertext or the error. It is a process of its own, because calls of a module
+ * block.
  */
 import { CKA, CKF, CKM, CKU_USER } from '../../../src/keys/pkcs11/constants.ts';
 import { Pkcs11Error } from '../../../src/keys/pkcs11/errors.ts';

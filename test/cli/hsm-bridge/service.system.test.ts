@@ -1,4 +1,6 @@
-/** The bridge as a service: docs/use/pkcs11.md. test/system/platforms/units.platform.test.ts runs its units. */
+/**
+ * The bridge as a service: docs/use/pkcs11.md. test/system/platforms/units.platform.test.ts runs its units.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -53,7 +55,8 @@ test('the start limit is reached by a bridge that keeps failing', () => {
         .find((line) => line.startsWith(`${name}=`))
         ?.slice(name.length + 1),
     );
-  // A failing start may take as long as a handshake's timeout. With systemd's default interval, it would restart for ever.
+  // A failing start may take as long as a handshake's timeout. With systemd's default interval, it would
+  // restart for ever.
   const secondsOfStart = setting(serviceSection, 'RestartSec') + 10;
   assert.ok(
     setting(unitSection, 'StartLimitBurst') * secondsOfStart < setting(unitSection, 'StartLimitIntervalSec'),

@@ -1,4 +1,7 @@
-/** Examines moto's server, in which seed.py has created every kind of resource, and runs docs/use/aws-accounts.md there. */
+/**
+ * Examines moto's server, in which seed.py has created every kind of resource, and runs
+ * docs/use/aws-accounts.md there.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,7 @@
-/** Plays the cheap way on a Lockholm server that stands in for AWS, and examines it with only the printed policy. */
+/**
+ * Plays the cheap way on a Lockholm server that stands in for AWS, and examines it with only the printed
+ * policy.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,6 @@
-/** What comes from other organisations' servers: identity providers, and the proxies of external key stores. */
+/**
+ * What comes from other organisations' servers: identity providers, and the proxies of external key stores.
+ */
 import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto';
 import { mock } from 'node:test';
 import type { Region } from '../../../src/base/ids.ts';

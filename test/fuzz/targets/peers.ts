@@ -1,4 +1,6 @@
-/** What arrives from clients of HSMs and volumes, other processes, witnesses, object stores and custodians. */
+/**
+ * What arrives from clients of HSMs and volumes, other processes, witnesses, object stores and custodians.
+ */
 
 import { hash } from 'node:crypto';
 import { findSshSigner, parseSshKey } from '../../../src/base/crypto/ssh-signature.ts';
@@ -97,8 +99,9 @@ const TEXTS = [
 ];
 
 /**
- * Returns a valid encoding, by recording what the codec asks for. Each number is 1, so each list has an item and no
- * option is absent. If the codec refuses a field, the next text is tried: `tries` counts them by the field's position.
+ * Returns a valid encoding, by recording what the codec asks for. Each number is 1, so each list has an item
+ * and no option is absent. If the codec refuses a field, the next text is tried: `tries` counts them by the
+ * field's position.
  */
 function sampleOf(codec: Codec, tries: Readonly<Record<number, number>> = {}): Buffer {
   const parts: Buffer[] = [];

@@ -1,4 +1,6 @@
-/** A cluster with a device on a machine of its own, used directly: its keys, its backups and their deletion. */
+/**
+ * A cluster with a device on a machine of its own, used directly: its keys, its backups and their deletion.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

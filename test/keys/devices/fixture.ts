@@ -11,7 +11,9 @@ import { clientEnvironment } from '../../system/clients/environment.ts';
 /** Returns the entry of a token in the file of devices. */
 export const entryOf = ({ settings }: TestToken) => ({ ...settings, account: FIRST_ACCOUNT });
 
-/** A usable device of another account. The variable keeps the server from noticing that the token is shared. */
+/**
+ * A usable device of another account. The variable keeps the server from noticing that the token is shared.
+ */
 export const foreignEntry = ({ settings }: TestToken) => ({
   ...settings,
   environment: { ...settings.environment, TENANT: 'other' },

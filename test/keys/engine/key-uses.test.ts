@@ -1,4 +1,7 @@
-/** The engine does not trust the front: it checks each use against the binding, although the front has done so. */
+/**
+ * The engine does not trust the front: it checks each use against the binding, although the front has done
+ * so.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, hash, randomBytes } from 'node:crypto';
 import { test } from 'node:test';

@@ -1,6 +1,7 @@
 /**
- * Cases of Wycheproof in test/vectors/wycheproof.jsonl, one for each kind of fault that it knows: a line is a key and the
- * tests with it. Source: github.com/C2SP/wycheproof, testvectors_v1, commit dac1dd47 (Apache-2.0).
+ * Cases of Wycheproof in test/vectors/wycheproof.jsonl, one for each kind of fault that it knows: a line is a
+ * key and the tests with it. Source: github.com/C2SP/wycheproof, testvectors_v1, commit dac1dd47
+ * (Apache-2.0).
  */
 import assert from 'node:assert/strict';
 import {

@@ -1,4 +1,7 @@
-/** What a change to a cluster needs: all members, disk space, quota and a login. A refused change leaves nothing. */
+/**
+ * What a change to a cluster needs: all members, disk space, quota and a login. A refused change leaves
+ * nothing.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';

@@ -38,7 +38,10 @@ let inactive: ValueOf<'cluster'>;
 
 const copyCluster = (): ValueOf<'cluster'> => copyVault(hsm).get('cluster', 'cluster') ?? assert.fail();
 
-/** Asserts that neither a command, the bridge nor a key store sends anything to an impostor with these certificates. */
+/**
+ * Asserts that neither a command, the bridge nor a key store sends anything to an impostor with these
+ * certificates.
+ */
 async function assertRefused(key: KeyObject, cert: string, clusterKey: string): Promise<void> {
   let heard = 0;
   const options = { key: key.export({ type: 'pkcs8', format: 'pem' }), cert, ALPNProtocols: [ALPN] };

@@ -131,7 +131,10 @@ const handlersWith = (hooks: Partial<ReplicaHooks> = {}) =>
     ...hooks,
   });
 
-/** Returns links and a member for them. Revoking its approval closes nothing, so each step has to check for itself. */
+/**
+ * Returns links and a member for them. Revoking its approval closes nothing, so each step has to check for
+ * itself.
+ */
 function linksWithPeer(t: TestContext) {
   const peer = new UntrustedPeer(OTHER_HSM, machine.place.clusterId);
   const approved = t.mock.fn((): Buffer | undefined => peer.identity);

@@ -1,4 +1,7 @@
-/** Known attacks on PKCS #11 (Clulow, CHES 2003; Bortolozzo et al., CCS 2010). Each must fail, or leave a receipt. */
+/**
+ * Known attacks on PKCS #11 (Clulow, CHES 2003; Bortolozzo et al., CCS 2010). Each must fail, or leave a
+ * receipt.
+ */
 import assert from 'node:assert/strict';
 import { constants, generateKeyPairSync, publicEncrypt, randomBytes, X509Certificate } from 'node:crypto';
 import { after, before, test } from 'node:test';

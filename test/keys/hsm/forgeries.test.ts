@@ -51,7 +51,9 @@ const locked = hsmCertificate(hsmKey, IDS, 'locked', clusterKey, cluster);
 const trust = { anchor: ca.certificate, allowLocked: false };
 const untrusted = (message: RegExp) => ({ code: 'untrusted', message });
 
-/** Returns a socket whose peer has sent these certificates. As in Node, the last one can be its own issuer. */
+/**
+ * Returns a socket whose peer has sent these certificates. As in Node, the last one can be its own issuer.
+ */
 function showing(...pems: readonly string[]): TLSSocket {
   const chain = pems.map((pem) => ({ raw: parseCertificate(pem).raw }));
   for (const [i, each] of chain.entries()) Object.assign(each, { issuerCertificate: chain[i + 1] ?? each });

@@ -1,4 +1,6 @@
-/** A hostile server chooses the peers of an HSM that joins, so it can make that HSM join a cluster of its own. */
+/**
+ * A hostile server chooses the peers of an HSM that joins, so it can make that HSM join a cluster of its own.
+ */
 import assert from 'node:assert/strict';
 import type { KeyObject } from 'node:crypto';
 import { once } from 'node:events';

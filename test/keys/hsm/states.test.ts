@@ -1,4 +1,7 @@
-/** The transitions of an HSM: which state allows them, what a fault leaves, and what the host has stored afterwards. */
+/**
+ * The transitions of an HSM: which state allows them, what a fault leaves, and what the host has stored
+ * afterwards.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { truncateSync } from 'node:fs';

@@ -53,7 +53,10 @@ export function createStore(t: TestContext, wrapsOf: (key: KeyObject) => readonl
     return wrapsOf(key);
   });
 
-  /** Changes a file as another program would. The kernel's clock is coarse, so it may take several writes to show. */
+  /**
+   * Changes a file as another program would. The kernel's clock is coarse, so it may take several writes to
+   * show.
+   */
   function edit(name: FileName, change: (bytes: Buffer) => Buffer): void {
     const changedAt = () => fs.fstatSync(fds[name], { bigint: true }).ctimeNs;
     const before = changedAt();

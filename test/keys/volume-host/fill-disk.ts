@@ -1,4 +1,7 @@
-/** Fills the small file system at the path of the argument with a volume. It exits with 0 if the volume behaves. */
+/**
+ * Fills the small file system at the path of the argument with a volume. It exits with 0 if the volume
+ * behaves.
+ */
 import assert from 'node:assert/strict';
 import { globSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * A disk in memory that promises only what POSIX does. At a power cut, each unsynced write or change of a name is kept
- * or lost independently, and writes tear at 512 bytes. Writes also fail now and then, as on a full disk.
+ * A disk in memory that promises only what POSIX does. At a power cut, each unsynced write or change of a
+ * name is kept or lost independently, and writes tear at 512 bytes. Writes also fail now and then, as on a
+ * full disk.
  */
 import { basename, dirname } from 'node:path';
 import type { Disk, DiskFile } from '../../../src/keys/volume-host/store/disk.ts';

@@ -19,7 +19,10 @@ const volume = { id: 'vol', pool: 'pool', size: SIZE, encrypted: false };
 const snapshot = { id: 'snap', source: 'vol', frozen: true };
 const write = (image: Image, index = 0) => image.write(index * BLOCK_SIZE, Buffer.from('data'), asStored);
 
-/** Real files without real syncs. Steps are recorded, as in `sync pool/vol.map`, and the one named `failing` fails. */
+/**
+ * Real files without real syncs. Steps are recorded, as in `sync pool/vol.map`, and the one named `failing`
+ * fails.
+ */
 function watchedDisk(folder: string) {
   const state = { steps: [] as string[], failing: '', freeBytes: Infinity, readsShort: false };
   const step = (verb: string, path: string): void => {

@@ -1,4 +1,7 @@
-/** A repository in a bucket of SeaweedFS, behind a proxy with faults. The tests share one server, and run in order. */
+/**
+ * A repository in a bucket of SeaweedFS, behind a proxy with faults. The tests share one server, and run in
+ * order.
+ */
 
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';

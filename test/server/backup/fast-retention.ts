@@ -1,4 +1,7 @@
-/** Preloaded into the supervisor, it makes the leader's loops tick 50 times as fast, so that retention runs about every second. */
+/**
+ * Preloaded into the supervisor, it makes the leader's loops tick 50 times as fast, so that retention runs
+ * about every second.
+ */
 import { preloadIntoFront } from '../../support/preload.ts';
 
 preloadIntoFront(`

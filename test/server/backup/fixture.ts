@@ -1,4 +1,6 @@
-/** A store, a journal and a repository without a server, and a table that the backup code has never heard of. */
+/**
+ * A store, a journal and a repository without a server, and a table that the backup code has never heard of.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';

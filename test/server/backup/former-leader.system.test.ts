@@ -1,4 +1,7 @@
-/** A leader that has confirmed its term freezes, and changes the repository after its successor has written to it. */
+/**
+ * A leader that has confirmed its term freezes, and changes the repository after its successor has written to
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
@@ -47,7 +50,9 @@ async function withHistory(t: TestContext) {
   };
 }
 
-/** `frozen` resolves, once the leader is about to publish in that folder, with a function that lets it do so. */
+/**
+ * `frozen` resolves, once the leader is about to publish in that folder, with a function that lets it do so.
+ */
 async function freezeAtPublishing(
   { open, folder }: Pick<Awaited<ReturnType<typeof setUp>>, 'open' | 'folder'>,
   prefix: string,

@@ -1,4 +1,7 @@
-/** A server and a repository without input or output. All their work has ended, or is stuck, after one `setImmediate`. */
+/**
+ * A server and a repository without input or output. All their work has ended, or is stuck, after one
+ * `setImmediate`.
+ */
 
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';

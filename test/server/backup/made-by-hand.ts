@@ -36,7 +36,10 @@ export function byHand(repository: WritableRepository) {
     repository,
     archive,
     copy: (path: string) => writeCopy(repository, copyName(path), Buffer.from(path), () => undefined),
-    /** Writes or replaces a point, whose time is its number. The first has a snapshot, as has any without changes. */
+    /**
+     * Writes or replaces a point, whose time is its number. The first has a snapshot, as has any without
+     * changes.
+     */
     async point(number: number, changes: Partial<Point> = {}, records: Records = []): Promise<Point> {
       const outline = { number, time: number, previous, timeline: '', position: '0', journal: EMPTY_JOURNAL };
       const own = { id: 'a', repository: 'repo', schema: 13, hasChanges: number > 1 };

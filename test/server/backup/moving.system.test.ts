@@ -1,4 +1,6 @@
-/** A server is moved by a stop or a hand-over, and loses its disk. The tests share one site, and run in order. */
+/**
+ * A server is moved by a stop or a hand-over, and loses its disk. The tests share one site, and run in order.
+ */
 
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';

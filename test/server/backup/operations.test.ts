@@ -1,4 +1,7 @@
-/** The operator's calls on backups, and the state of a restored server. The rows are real, and the writers are not. */
+/**
+ * The operator's calls on backups, and the state of a restored server. The rows are real, and the writers are
+ * not.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { symlink } from 'node:fs/promises';

@@ -132,7 +132,10 @@ test('every kind of revocation survives the loss of the data folder', async () =
     call('sts:AssumeRole', { RoleArn: `${IAM}:role/${role}`, RoleSessionName: 'test' }, { credentials });
   const revoked = new Map<string, ReturnType<typeof encrypt>>();
   type Step = readonly [action: string, input: object];
-  /** Gives a new user access, and takes it away. The second step also receives the ids of the key and the grant. */
+  /**
+   * Gives a new user access, and takes it away. The second step also receives the ids of the key and the
+   * grant.
+   */
   async function revoke(UserName: string, give: Step, take: Step, use = encrypt) {
     await iam('CreateUser', { UserName });
     const credentials = credentialsIn(await iam('CreateAccessKey', { UserName }));

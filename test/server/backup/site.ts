@@ -141,7 +141,10 @@ export async function startSite(common: readonly string[] = [], bucket?: BucketS
 
 export type Site = Awaited<ReturnType<typeof startSite>>;
 
-/** Kills a busy server and deletes its folder, repeatedly. Everything that was acknowledged must survive each time. */
+/**
+ * Kills a busy server and deletes its folder, repeatedly. Everything that was acknowledged must survive each
+ * time.
+ */
 export async function survivesDisasters(site: Site, rounds: number): Promise<void> {
   const { call, s3, kms } = site;
   const checks: (() => Promise<void>)[] = [];

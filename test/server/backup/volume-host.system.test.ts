@@ -1,4 +1,7 @@
-/** One repository follows a volume from SQLite to nodes and their volume host, through the loss of both, and back. */
+/**
+ * One repository follows a volume from SQLite to nodes and their volume host, through the loss of both, and
+ * back.
+ */
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** Data from before version 0.3.0 gets one sentence and is left as it is: docs/internals/decisions/compatibility.md. */
+/**
+ * Data from before version 0.3.0 gets one sentence and is left as it is:
+ * docs/internals/decisions/compatibility.md.
+ */
 import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** A node refuses a PostgreSQL database that 0.3.0 has not finished converting: docs/internals/decisions/compatibility.md. */
+/**
+ * A node refuses a PostgreSQL database that 0.3.0 has not finished converting:
+ * docs/internals/decisions/compatibility.md.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** A write goes over zeros, and a power cut leaves any of its sectors unwritten: each such end is told from damage. */
+/**
+ * A write goes over zeros, and a power cut leaves any of its sectors unwritten: each such end is told from
+ * damage.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -71,8 +71,8 @@ async function ask(who: string, what: string): Promise<AskCustodyResponse> {
 }
 
 /**
- * Runs the advised commands, and returns the levels before and after. Unless `only` selects some of them, the level
- * must be the promised one.
+ * Runs the advised commands, and returns the levels before and after. Unless `only` selects some of them, the
+ * level must be the promised one.
  */
 async function follow(who: string, what: string, expected: RegExp, only?: RegExp): Promise<string> {
   const before = await ask(who, what);

@@ -61,7 +61,10 @@ async function arrange(round: number) {
 
 const nameOf = (role: string) => role.slice(role.indexOf('/') + 1);
 
-/** Assumes every role that it can, optionally tries each escalation in each, and returns the principals that then decrypt. */
+/**
+ * Assumes every role that it can, optionally tries each escalation in each, and returns the principals that
+ * then decrypt.
+ */
 async function attack(
   { roles, arn: KeyId, decrypts }: Awaited<ReturnType<typeof arrange>>,
   escalates: boolean,

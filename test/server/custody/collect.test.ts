@@ -125,7 +125,7 @@ const useOnly = { material: needs('tenant'), use: alone };
 const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal keeper', 'tenant'))];
 const case5s = [both(onlyThrough('tenant')), withTenant, withTenant, withTenant, withTenant];
 
-/** Beside `as`, a case has what makes it real: the account's access keys are in backups, whose thief needs K for them. */
+/** Beside `as`, a case has its real facts: access keys are in backups, whose thief needs K for them. */
 for (const [name, given, backed, ...expected] of [
   [
     '4',

@@ -1,7 +1,7 @@
 /**
- * Answers that were once too good, because a fact about the world around the server was missing or misspelled.
- * set-ups.system.test.ts really reads with a copied seal and with the credentials of a backup's bucket, and
- * cluster-running.system.test.ts has the key that was wrapped for an outsider.
+ * Answers that were once too good, because a fact about the world around the server was missing or
+ * misspelled. set-ups.system.test.ts really reads with a copied seal and with the credentials of a backup's
+ * bucket, and cluster-running.system.test.ts has the key that was wrapped for an outsider.
  */
 import assert from 'node:assert/strict';
 import { copyFile, mkdir, rename, symlink } from 'node:fs/promises';

@@ -24,7 +24,10 @@ const effects = effectsByAction(services);
 const harmless = [...effects.keys()].filter((action) => effects.get(action) === 'none');
 const performed = new Set<string>();
 
-/** A user who may do all that is harmless, and has the few other permissions that some of those calls also need. */
+/**
+ * A user who may do all that is harmless, and has the few other permissions that some of those calls also
+ * need.
+ */
 const PROBE = `${IAM}:user/probe`;
 const NOTHING = policyOf(allow('sts:GetCallerIdentity'));
 let as = {};

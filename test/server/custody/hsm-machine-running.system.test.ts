@@ -1,4 +1,7 @@
-/** Worked cases 4t and 5s out of a running system: the HSMs are on the tenant's machine, the server on the operator's. */
+/**
+ * Worked cases 4t and 5s out of a running system: the HSMs are on the tenant's machine, the server on the
+ * operator's.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

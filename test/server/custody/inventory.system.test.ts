@@ -20,7 +20,8 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
 
 test('each table names its kind of token as its secret, and only external key stores and HSM machines reuse a kind', () => {
   const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
-  // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is one too.
+  // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is
+  // one too.
   assert.deepEqual(
     named.sort(),
     [...tokenKinds, 'access-key-secret', 'store-credential', 'store-credential'].sort(),

@@ -21,7 +21,9 @@ export interface Loot {
   readonly hasSocket?: boolean;
   /** Whether it has the content of the backup's bucket without credentials, as its provider does. */
   readonly hasBucket?: boolean;
-  /** Whether it controls the machine on which the tenant's HSMs run unlocked. No attempt here reads memory. */
+  /**
+   * Whether it controls the machine on which the tenant's HSMs run unlocked. No attempt here reads memory.
+   */
   readonly hasHsmMachine?: boolean;
 }
 
@@ -129,7 +131,10 @@ const opensByItself = (path: string): boolean =>
     .describe()
     .Slots.some(({ Kind }) => Kind === 'file');
 
-/** Recognises the files by their content or by the names that Lockholm gives them, and knows nothing of the set-up. */
+/**
+ * Recognises the files by their content or by the names that Lockholm gives them, and knows nothing of the
+ * set-up.
+ */
 async function search(folders: readonly string[]) {
   const entries = await Array.fromAsync(folders, (each) =>
     readdir(each, { recursive: true, withFileTypes: true }),

@@ -1,4 +1,6 @@
-/** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
+/**
+ * A running server with a firm under EU law, and a partner's account and an identity provider under US law.
+ */
 import assert from 'node:assert/strict';
 import type { AskCustodyResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../src/cli/operator-client.ts';
@@ -106,6 +108,9 @@ export async function startPartners() {
   };
 }
 
-/** Returns the first words of an answer, such as `Yes` or `Not known`, or `Possibly` for a path with a condition. */
+/**
+ * Returns the first words of an answer, such as `Yes` or `Not known`, or `Possibly` for a path with a
+ * condition.
+ */
 export const verdictOf = ({ Answer, Because }: AskCustodyResponse): string =>
   / possibly /.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');

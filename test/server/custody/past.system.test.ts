@@ -60,7 +60,10 @@ async function federate(bucket: Bucket, ...statements: readonly object[]): Promi
   return federated;
 }
 
-/** Each past returns the credentials with which the partner then tries to read, and the step that ends its access. */
+/**
+ * Each past returns the credentials with which the partner then tries to read, and the step that ends its
+ * access.
+ */
 const pasts: Readonly<
   Record<string, (bucket: Bucket) => Promise<readonly [S3Options, () => Promise<unknown>]>>
 > = {
@@ -119,7 +122,10 @@ async function arrange(round: number) {
   return { past, bucket };
 }
 
-/** Writes a later object, and perhaps copies or deletes the old one. Returns the objects that the bucket then has. */
+/**
+ * Writes a later object, and perhaps copies or deletes the old one. Returns the objects that the bucket then
+ * has.
+ */
 async function continueLife({ name, headers, seen }: Bucket): Promise<readonly string[]> {
   await s3('PUT', `/${name}/new`, { body: 'new', headers });
   const fate = pick(['kept', 'deleted', 'moved'] as const);

@@ -1,4 +1,7 @@
-/** Subjects that do not exist or cannot be judged are refused with a clear message, never as an internal error. */
+/**
+ * Subjects that do not exist or cannot be judged are refused with a clear message, never as an internal
+ * error.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { refuseUnknown } from '../../../src/server/custody/api.ts';

@@ -1,6 +1,7 @@
 /**
- * A running server for the worked cases: people declared as docs/reference/custody.md has them, keys made by the stock SDK, answers
- * read from `lockholm custody`. A case of HSMs is one more `arrange` of worked-cases-running.system.test.ts.
+ * A running server for the worked cases: people declared as docs/reference/custody.md has them, keys made by
+ * the stock SDK, answers read from `lockholm custody`. A case of HSMs is one more `arrange` of
+ * worked-cases-running.system.test.ts.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -97,7 +98,10 @@ export async function startRunning(
   };
 }
 
-/** Fails unless the report says that these actors succeed alone, now or from the next start, as an attempt did. */
+/**
+ * Fails unless the report says that these actors succeed alone, now or from the next start, as an attempt
+ * did.
+ */
 export function assertAlone(
   subject: SubjectReport | undefined,
   question: Question,

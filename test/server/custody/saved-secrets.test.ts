@@ -1,4 +1,6 @@
-/** An unlock code and an administrator's password that were saved on the machine of the server or of the HSMs. */
+/**
+ * An unlock code and an administrator's password that were saved on the machine of the server or of the HSMs.
+ */
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Worked cases 2p and 2t out of a running system: its seal was taken away after the start, by whom the settings say. And
- * 2s: 2t, asked as if it were stopped.
+ * Worked cases 2p and 2t out of a running system: its seal was taken away after the start, by whom the
+ * settings say. And 2s: 2t, asked as if it were stopped.
  */
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';

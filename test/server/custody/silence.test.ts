@@ -1,7 +1,7 @@
 /**
- * Declaring whose a machine is, or which law applies, never gives a worse level than silence did. Each round draws a
- * set-up, and declares it one answer at a time with the options of `lockholm custody declare`, after its keys were made.
- * LOCKHOLM_FUZZ multiplies the number of set-ups.
+ * Declaring whose a machine is, or which law applies, never gives a worse level than silence did. Each round
+ * draws a set-up, and declares it one answer at a time with the options of `lockholm custody declare`, after
+ * its keys were made. LOCKHOLM_FUZZ multiplies the number of set-ups.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -1,6 +1,7 @@
 /**
- * Advice ends: from a laptop, a rented server and a provider's tenant, carrying out the steps that `custody ask` prints
- * reaches the promised level, and no advice is given twice. A printed step that this test cannot carry out fails it.
+ * Advice ends: from a laptop, a rented server and a provider's tenant, carrying out the steps that
+ * `custody ask` prints reaches the promised level, and no advice is given twice. A printed step that this
+ * test cannot carry out fails it.
  */
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';

@@ -1,4 +1,6 @@
-/** Facts of a running server, judged as if its machine were off: the worked cases that are stopped come out. */
+/**
+ * Facts of a running server, judged as if its machine were off: the worked cases that are stopped come out.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Facts } from '../../../src/custody/facts.ts';

@@ -1,4 +1,4 @@
-/** Custody questions under a tenant's own credentials, on a server with four accounts. The tests run in order. */
+/** Custody questions of a tenant, on a server with four accounts. The tests run in order. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Runs the printed steps against a thief of the whole machine: those of `custody ask`, and those of `init`. */
+/**
+ * Runs the printed steps against a thief of the whole machine: those of `custody ask`, and those of `init`.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

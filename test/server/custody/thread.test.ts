@@ -1,4 +1,6 @@
-/** The thread that answers custody questions. The system tests of the report show that its answers are right. */
+/**
+ * The thread that answers custody questions. The system tests of the report show that its answers are right.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
@@ -51,7 +53,8 @@ test('calls are served while an analysis runs, and the memory of the analysis is
   const server = await startServer();
   t.after(() => server.close());
   const { all, ask } = openThread(t, async () => []);
-  // The analysis reads this member synchronously, so its step lasts for as long as the front withholds the value.
+  // The analysis reads this member synchronously, so its step lasts for as long as the front withholds the
+  // value.
   const inStep = Promise.withResolvers<void>();
   let read = (): unknown => new Promise(() => inStep.resolve());
   Object.defineProperty(all, 'declared', { get: () => read() });

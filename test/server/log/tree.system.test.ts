@@ -1,4 +1,6 @@
-/** The tree over a real journal, store and engine. test/verify/verify-log.system.test.ts has whole servers. */
+/**
+ * The tree over a real journal, store and engine. test/verify/verify-log.system.test.ts has whole servers.
+ */
 import assert from 'node:assert/strict';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,7 +30,9 @@ import { engines, folder, setUp } from './tree-site.ts';
 
 const OTHER = '444455556666';
 
-/** Checks the chain of an account's digests as a tenant would. Returns the number of entries that each covers. */
+/**
+ * Checks the chain of an account's digests as a tenant would. Returns the number of entries that each covers.
+ */
 async function checkDigests(entries: AsyncIterable<JournalEntry>, account: string): Promise<number[]> {
   const own = (await Array.fromAsync(entries)).filter((entry) => entryAccount(entry) === account);
   let from = 0;

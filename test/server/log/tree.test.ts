@@ -1,4 +1,7 @@
-/** The tree under races and faults, with a journal in memory and no engine. tree.system.test.ts has the real ones. */
+/**
+ * The tree under races and faults, with a journal in memory and no engine. tree.system.test.ts has the real
+ * ones.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';

@@ -27,7 +27,10 @@ const create = (input: object = {}) =>
 const refused = (operation: string, input: object, message: RegExp) =>
   assert.rejects(operator.call(operation, input), { name: 'Failure', message });
 
-/** Whether the secret is the one in the stored token: both give the same signing key (AWS SigV4, "Signing key"). */
+/**
+ * Whether the secret is the one in the stored token: both give the same signing key (AWS SigV4, "Signing
+ * key").
+ */
 async function isSecretOf({ AccessKeyId, SecretAccessKey }: Key): Promise<boolean> {
   const scope = { date: '20260115', region: 'eu-west-1', service: 'kms' };
   const row = await operator.rows.get(accessKeyTable, AccessKeyId);

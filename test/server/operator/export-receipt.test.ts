@@ -1,4 +1,7 @@
-/** Receipts of keys that left HSMs: taken in when an HSM of a cluster of this server signed them, and only then. */
+/**
+ * Receipts of keys that left HSMs: taken in when an HSM of a cluster of this server signed them, and only
+ * then.
+ */
 
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync } from 'node:crypto';

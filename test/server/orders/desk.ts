@@ -1,4 +1,7 @@
-/** Legal orders without a server: real rows and archives, and a service whose only resources are a note and a secret. */
+/**
+ * Legal orders without a server: real rows and archives, and a service whose only resources are a note and a
+ * secret.
+ */
 import { dirname } from 'node:path';
 import { after } from 'node:test';
 import { createIdentity, recipientOf } from '../../../src/base/crypto/age.ts';

@@ -202,7 +202,10 @@ test('the opening of the seal is journalled, unless its own file opened it', asy
   }
 });
 
-/** Starts a node with the second generation of the seal. Another node was seen just now, and `pause` is a wait for it. */
+/**
+ * Starts a node with the second generation of the seal. Another node was seen just now, and `pause` is a wait
+ * for it.
+ */
 async function startRotating(at: typeof site) {
   const engine = localEngine(2);
   engine.domain.setFormerRootKey(Buffer.alloc(32, 1));

@@ -1,4 +1,7 @@
-/** The commands and settings of docs/operate/seals.md, with a TPM, another KMS, two PKCS#11 modules and a quorum. */
+/**
+ * The commands and settings of docs/operate/seals.md, with a TPM, another KMS, two PKCS#11 modules and a
+ * quorum.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -82,7 +85,10 @@ async function startSealed(
       assert.equal(code, 0, stderr);
       return stdout;
     },
-    /** Restarts the server, and checks the ciphertext. The callbacks run while it is stopped and while it starts. */
+    /**
+     * Restarts the server, and checks the ciphertext. The callbacks run while it is stopped and while it
+     * starts.
+     */
     async restart(starting?: () => Promise<unknown>, stopped?: () => unknown, ...args: string[]) {
       await server.stop();
       await stopped?.();

@@ -1,4 +1,7 @@
-/** Attempts of staff to get shares or to run code as the server's user, and unsealing through the staff's proxy. */
+/**
+ * Attempts of staff to get shares or to run code as the server's user, and unsealing through the staff's
+ * proxy.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

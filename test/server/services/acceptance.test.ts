@@ -1,4 +1,7 @@
-/** What must hold for every service in src/server/services/index.ts. The tests share one server, and run in order. */
+/**
+ * What must hold for every service in src/server/services/index.ts. The tests share one server, and run in
+ * order.
+ */
 
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -84,7 +84,10 @@ export async function taggedArns(call: AnyCall, type: string, Key = 'env'): Prom
   );
 }
 
-/** Calls each Create operation, then names the first resource in every required member that is a name, id or ARN. */
+/**
+ * Calls each Create operation, then names the first resource in every required member that is a name, id or
+ * ARN.
+ */
 async function derivedSamples(
   { name: service, model, operations, resources }: ServiceDefinition,
   call: AnyCall,

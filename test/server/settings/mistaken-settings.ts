@@ -1,4 +1,7 @@
-/** Settings that must not compile. This file never runs: `npm run typecheck` fails if an expected error is missing. */
+/**
+ * Settings that must not compile. This file never runs: `npm run typecheck` fails if an expected error is
+ * missing.
+ */
 import { row, type SettingRow } from '../../../src/server/settings/row.ts';
 
 export function mistakenSettings(): readonly SettingRow[] {

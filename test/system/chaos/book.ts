@@ -16,7 +16,9 @@ export class Book {
   readonly attempts = new Map<string, number>();
   readonly violations: string[] = [];
 
-  /** `expected`: refusals that are right in the state that the caller knows. Answers how often the SDK tried. */
+  /**
+   * `expected`: refusals that are right in the state that the caller knows. Answers how often the SDK tried.
+   */
   failed(operation: string, error: unknown, expected: readonly string[]): number {
     const { name, message } = error instanceof Error ? error : new Error(String(error));
     count(this.failures, name);
@@ -45,8 +47,8 @@ const count = (counts: Map<string, number>, name: string): void => {
 };
 
 /**
- * A value that one worker alone changes. After a call whose outcome is unknown, the value before it and the one that
- * it asked for are both right, until a reading shows which: from then on that one must hold.
+ * A value that one worker alone changes. After a call whose outcome is unknown, the value before it and the
+ * one that it asked for are both right, until a reading shows which: from then on that one must hold.
  */
 export class Known<T> {
   #possible: readonly T[];

@@ -1,4 +1,6 @@
-/** Calls of the load that change something, each with how its outcome is determined if the answer was lost. */
+/**
+ * Calls of the load that change something, each with how its outcome is determined if the answer was lost.
+ */
 import { Known } from './book.ts';
 import type { Caller } from './caller.ts';
 import { type Key, newKey, policyAsPut, policyText, type State } from './model.ts';

@@ -13,7 +13,10 @@ const mounted =
   'mount -t tmpfs -o "$1" none "$2" && (timeout 60 "$0" "$3" serve --listen 127.0.0.1:0 --data "$2/some/data"; ' +
   'echo "exit $?"; find "$2" -mindepth 1)';
 
-/** A first start on a small file system: what it said, how it ended, and what it left. Undefined: none can be mounted. */
+/**
+ * A first start on a small file system: what it said, how it ended, and what it left. Undefined: none can be
+ * mounted.
+ */
 function startOn(limits: string): { said: string; left: readonly string[] } | undefined {
   const disk = mkdtempSync(join(tmpdir(), 'lockholm-chaos-'));
   try {

@@ -20,7 +20,10 @@ import { signedCall } from './signed.ts';
 const ROUNDS = 4;
 const FOREVER = 'KEY_MATERIAL_DOES_NOT_EXPIRE';
 
-/** Kills every process at the first byte of the answer, or `after` milliseconds after sending. Whether it answered. */
+/**
+ * Kills every process at the first byte of the answer, or `after` milliseconds after sending. Whether it
+ * answered.
+ */
 async function callAndKill(
   server: TestServer,
   operation: string,

@@ -67,7 +67,9 @@ export function wrongOrder(events: readonly Event[]): readonly string[] {
 const succeeded = ({ envelope: { type, errorCode } }: Event): boolean =>
   type === 'AwsApiCall' && errorCode === undefined;
 
-/** Each call that was acknowledged succeeded once in the journal, under the request id that its user was told. */
+/**
+ * Each call that was acknowledged succeeded once in the journal, under the request id that its user was told.
+ */
 export function wrongCalls(
   events: readonly Event[],
   acknowledged: readonly Acknowledged[],
@@ -86,7 +88,10 @@ export function wrongCalls(
   });
 }
 
-/** Applies the journal's changes in their order. The result must be exactly the keys and aliases that are served. */
+/**
+ * Applies the journal's changes in their order. The result must be exactly the keys and aliases that are
+ * served.
+ */
 export function wrongEffects(events: readonly Event[], { keys, aliases }: Served): readonly string[] {
   const told = replay(events);
   const wrong: string[] = [];

@@ -1,6 +1,7 @@
 /**
- * Issue "a key management server ... can be trusted": server, front and engines are killed in turn under load, and
- * nothing that was acknowledged is lost. LOCKHOLM_CHAOS is the number of kills: 12, or say 1000 for a long run.
+ * Issue "a key management server ... can be trusted": server, front and engines are killed in turn under
+ * load, and nothing that was acknowledged is lost. LOCKHOLM_CHAOS is the number of kills: 12, or say 1000 for
+ * a long run.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,6 @@
-/** Compares what a server finally answers with the workers' knowledge. Each function returns the differences. */
+/**
+ * Compares what a server finally answers with the workers' knowledge. Each function returns the differences.
+ */
 import {
   type KMS,
   paginateListAliases,

@@ -1,4 +1,6 @@
-/** A call that a test sends piece by piece: the SDK would neither stop in its middle nor show its first byte. */
+/**
+ * A call that a test sends piece by piece: the SDK would neither stop in its middle nor show its first byte.
+ */
 import { type ClientRequest, request } from 'node:http';
 import aws4 from 'aws4';
 import type { TestServer } from '../../support/server.ts';

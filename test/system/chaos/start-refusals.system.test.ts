@@ -1,4 +1,7 @@
-/** A data folder that is not as it was left: the server does not start, says what to do, and overwrites nothing. */
+/**
+ * A data folder that is not as it was left: the server does not start, says what to do, and overwrites
+ * nothing.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -47,7 +50,10 @@ const serve = (path: string) =>
     timeout: 30_000,
   });
 
-/** Locks and the endpoint's address say who runs now. What SQLite lays beside a store that it looks into is empty. */
+/**
+ * Locks and the endpoint's address say who runs now. What SQLite lays beside a store that it looks into is
+ * empty.
+ */
 const PASSING = /^(?:(?:front-)?lock\.(?:db|db-journal|pid)|operator\.sock|lockholm\.db-(?:shm|wal))$/;
 
 const contents = (path: string): ReadonlyMap<string, string> =>

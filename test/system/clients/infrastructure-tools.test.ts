@@ -1,4 +1,6 @@
-/** What Terraform and scanners need: service-linked roles, the tags of S3 Control, and the credential report. */
+/**
+ * What Terraform and scanners need: service-linked roles, the tags of S3 Control, and the credential report.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { type S3Options, s3Caller, send } from '../../server/services/s3/s3-raw.ts';

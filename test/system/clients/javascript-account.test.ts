@@ -1,6 +1,6 @@
 /**
- * Tests an account with the AWS SDK for JavaScript: its keys in pages, managed keys, and operations that are not
- * built yet.
+ * Tests an account with the AWS SDK for JavaScript: its keys in pages, managed keys, and operations that are
+ * not built yet.
  */
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** A custom key store of a running server, with boto3 and the AWS SDK for JavaScript, across kills of its processes. */
+/**
+ * A custom key store of a running server, with boto3 and the AWS SDK for JavaScript, across kills of its
+ * processes.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * SSE-KMS under keys whose material KMS did not generate, with the AWS SDK for JavaScript. Objects cannot be read while
- * the material is unavailable.
+ * SSE-KMS under keys whose material KMS did not generate, with the AWS SDK for JavaScript. Objects cannot be
+ * read while the material is unavailable.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

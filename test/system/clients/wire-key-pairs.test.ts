@@ -1,4 +1,7 @@
-/** Answers of the operations on key pairs and grants, as they are on the wire: their exact fields, or an empty body. */
+/**
+ * Answers of the operations on key pairs and grants, as they are on the wire: their exact fields, or an empty
+ * body.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { startServer, type TestServer } from '../../support/server.ts';

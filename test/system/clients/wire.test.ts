@@ -1,4 +1,6 @@
-/** Each operation's answer as it is on the wire: its exact fields, or an empty body; and the form of errors. */
+/**
+ * Each operation's answer as it is on the wire: its exact fields, or an empty body; and the form of errors.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -350,7 +352,10 @@ const withCluster = [
   'DisconnectCustomKeyStore',
   'UpdateCustomKeyStore',
 ];
-/** Those of key pairs and grants: wire-key-pairs.test.ts. Those of several Regions: test/server/services/kms/multi-region.test.ts. */
+/**
+ * Those of key pairs and grants: wire-key-pairs.test.ts. Those of several Regions:
+ * test/server/services/kms/multi-region.test.ts.
+ */
 const elsewhere = [
   'CreateGrant',
   'Decapsulate',

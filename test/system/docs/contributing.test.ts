@@ -1,4 +1,7 @@
-/** The recipe for an operation shows code of the project: each block is in the file that the text before it names. */
+/**
+ * The recipe for an operation shows code of the project: each block is in the file that the text before it
+ * names.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

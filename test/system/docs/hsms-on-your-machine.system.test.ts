@@ -1,4 +1,7 @@
-/** A tenant joins a server with TLS, and follows docs/use/hsms-on-your-machine.md. The tests run in their order. */
+/**
+ * A tenant joins a server with TLS, and follows docs/use/hsms-on-your-machine.md. The tests run in their
+ * order.
+ */
 import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Runs docs/try/install.md as an ordinary user without a registry. It packs once, and without compression. */
+/**
+ * Runs docs/try/install.md as an ordinary user without a registry. It packs once, and without compression.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -53,7 +55,10 @@ before(() => {
 });
 after(() => rmSync(work, { recursive: true, force: true }));
 
-/** Creates a home folder with an empty project and the release. Returns the options for a process, given its Node. */
+/**
+ * Creates a home folder with an empty project and the release. Returns the options for a process, given its
+ * Node.
+ */
 function createHome(t: TestContext) {
   const home = mkdtempSync(join(work, 'home-'));
   t.after(() => rmSync(home, { recursive: true }));

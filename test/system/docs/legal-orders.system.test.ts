@@ -1,4 +1,6 @@
-/** Runs the shell blocks of docs/operate/legal-orders.md in their order, with stock ssh-keygen, age and tar. */
+/**
+ * Runs the shell blocks of docs/operate/legal-orders.md in their order, with stock ssh-keygen, age and tar.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** Runs the commands for restoring and upgrading nodes, from docs/operate/several-nodes.md and upgrading.md. */
+/**
+ * Runs the commands for restoring and upgrading nodes, from docs/operate/several-nodes.md and upgrading.md.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,7 @@
-/** Runs each shell block of docs/operate/operating.md in its order, as a reader would: `lockholm serve` in the background. */
+/**
+ * Runs each shell block of docs/operate/operating.md in its order, as a reader would: `lockholm serve` in the
+ * background.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -194,7 +194,9 @@ test('the mechanism of CloudHSM’s examples generates an RSA key', async () => 
   assert.match(printed, /RSA 2048 bits/);
 });
 
-/** Neither Debian 12 nor conda-forge has the provider, so PKCS11_PROVIDER may name one that was built by hand. */
+/**
+ * Neither Debian 12 nor conda-forge has the provider, so PKCS11_PROVIDER may name one that was built by hand.
+ */
 const [provider = process.env.PKCS11_PROVIDER] = globSync('/usr/lib{,64,/*-linux-*}/ossl-modules/pkcs11.so');
 
 test('with pkcs11-provider, OpenSSL generates a key and nginx loses no handshake', {

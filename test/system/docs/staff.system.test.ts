@@ -1,4 +1,7 @@
-/** Staff behind the shipped proxy (docs/operate/staff.md), and a tenant's view of what they did. The tests run in order. */
+/**
+ * Staff behind the shipped proxy (docs/operate/staff.md), and a tenant's view of what they did. The tests run
+ * in order.
+ */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,7 @@
-/** Runs the commands of docs/try/who-can-read-it.md: the tour as a reader starts it, and the report of a server. */
+/**
+ * Runs the commands of docs/try/who-can-read-it.md: the tour as a reader starts it, and the report of a
+ * server.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';

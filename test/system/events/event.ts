@@ -13,7 +13,10 @@ export interface Stage {
   readonly checker: Checker;
 }
 
-/** Causes an event, waits until it has had its effect, and removes its cause. It runs no command that repairs the server. */
+/**
+ * Causes an event, waits until it has had its effect, and removes its cause. It runs no command that repairs
+ * the server.
+ */
 export type Event<S extends Stage> = (stage: S) => Promise<Result>;
 
 /** Returns an event that happens while the checker's writers and readers run. */
@@ -28,11 +31,17 @@ export const untilProbe = (node: SiteServer, path: string, status: number) =>
 export const untilReady = ({ nodes }: Stage) =>
   Promise.all(nodes.map((node) => untilProbe(node, '/readyz', 200)));
 
-/** The alerts of these problems fire at once, or speak of an intrusion. The others have a delay that outlasts an event. */
+/**
+ * The alerts of these problems fire at once, or speak of an intrusion. The others have a delay that outlasts
+ * an event.
+ */
 const ALARMS = allProblems
   .filter(({ kind, minutes }) => minutes === 0 || kind === 'CheckpointFailing')
   .map(({ kind }) => kind);
-/** After a wrong clock, the first problem lasts for five minutes, and its alert needs ten. The nodes have no repository. */
+/**
+ * After a wrong clock, the first problem lasts for five minutes, and its alert needs ten. The nodes have no
+ * repository.
+ */
 const IGNORED = ['AuthenticationFailures', 'BackupStale'];
 
 const problemsOf = ({ data }: SiteServer): Promise<readonly string[]> =>
@@ -41,7 +50,10 @@ const problemsOf = ({ data }: SiteServer): Promise<readonly string[]> =>
     (error: Error) => [error.message],
   );
 
-/** Runs an event, and waits until no server reports a problem. It fails if an alarm other than `expected` is raised. */
+/**
+ * Runs an event, and waits until no server reports a problem. It fails if an alarm other than `expected` is
+ * raised.
+ */
 export async function runEvent<S extends Stage>(
   event: Event<S>,
   stage: S,

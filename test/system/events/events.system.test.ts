@@ -1,8 +1,8 @@
 /**
- * The table of docs/operate/ordinary-events.md. Each event happens under load, to one long-lived server and to one
- * long-lived pair of nodes. Afterwards nothing acknowledged may be lost, stale or missing in the log, and every problem
- * must end without an operator. `npm run soak -- events` repeats each event EVENT_ROUNDS times. With EVENT_REPOSITORY=1 the
- * nodes have a backup repository too.
+ * The table of docs/operate/ordinary-events.md. Each event happens under load, to one long-lived server and
+ * to one long-lived pair of nodes. Afterwards nothing acknowledged may be lost, stale or missing in the log,
+ * and every problem must end without an operator. `npm run soak -- events` repeats each event EVENT_ROUNDS
+ * times. With EVENT_REPOSITORY=1 the nodes have a backup repository too.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

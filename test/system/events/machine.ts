@@ -1,4 +1,7 @@
-/** One server with a backup repository. For root, its disk is ext4 on a loop device, which can be filled and lose power. */
+/**
+ * One server with a backup repository. For root, its disk is ext4 on a loop device, which can be filled and
+ * lose power.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -61,8 +64,8 @@ export async function startMachine(started: AsyncDisposableStack) {
     clients: [new Client(node.endpoint, credentials, 1)],
     checker: await Checker.create(new Client(node.endpoint, credentials, 3), link),
     /**
-     * Freezes the processes, shuts the file system down without writing its cache or its journal, and mounts it again.
-     * Whatever was not synced is then gone, which `kill -9` cannot show.
+     * Freezes the processes, shuts the file system down without writing its cache or its journal, and mounts
+     * it again. Whatever was not synced is then gone, which `kill -9` cannot show.
      */
     async cutPower(): Promise<void> {
       const unsynced = join(disk, crypto.randomUUID());
@@ -74,8 +77,8 @@ export async function startMachine(started: AsyncDisposableStack) {
       await node.server.kill();
       assert.deepEqual(await survivors(processes, 60_000), []);
       await until('the disk is unmounted', () => spawnSync('umount', [disk]).status === 0);
-      // Another test's mount namespace may have a copy of the mount, and mounting again would then reuse the file system that
-      // was shut down. Removing the mount point detaches every copy.
+      // Another test's mount namespace may have a copy of the mount, and mounting again would then reuse the
+      // file system that was shut down. Removing the mount point detaches every copy.
       rmdirSync(disk);
       await until('the loop device is free', () => execFileSync('losetup', ['-j', image]).length === 0);
       mkdirSync(disk);

@@ -182,7 +182,10 @@ export async function assertLinearizableCalls(site: Site, rounds: number): Promi
   );
 }
 
-/** Restarts each node in turn, behind HAProxy with the configuration of the documents. No call of a stock SDK may fail. */
+/**
+ * Restarts each node in turn, behind HAProxy with the configuration of the documents. No call of a stock SDK
+ * may fail.
+ */
 export async function restartBehindHaproxy(site: Site) {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/several-nodes.md'), 'utf8');
   const config = site.nodes.reduce(

@@ -53,7 +53,10 @@ test('the format is what examples/formats.md says', async () => {
   assert.deepEqual(decipher.update(body.subarray(size + 16)), plaintext);
 });
 
-/** Programs of the same names that write down their arguments and environment before they become the real ones. */
+/**
+ * Programs of the same names that write down their arguments and environment before they become the real
+ * ones.
+ */
 const withSpies = (folder: string, path: string): string => {
   const log = join(folder, 'log');
   writeFileSync(log, '');

@@ -1,4 +1,6 @@
-/** Runs examples/terraform with the files that the server writes for clients, and no settings of the provider. */
+/**
+ * Runs examples/terraform with the files that the server writes for clients, and no settings of the provider.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

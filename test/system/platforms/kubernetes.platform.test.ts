@@ -1,4 +1,7 @@
-/** The Helm chart on a kubelet, with PostgreSQL, TLS and a bucket, by the commands of docs/operate/kubernetes.md. */
+/**
+ * The Helm chart on a kubelet, with PostgreSQL, TLS and a bucket, by the commands of
+ * docs/operate/kubernetes.md.
+ */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -90,7 +93,10 @@ async function startBucket(): Promise<void> {
   await run('lockholm admin wait --data store --timeout 240; cp store/credentials .');
 }
 
-/** Writes the guide's values, with its lines for a private authority, for two pods that fit on a small machine. */
+/**
+ * Writes the guide's values, with its lines for a private authority, for two pods that fit on a small
+ * machine.
+ */
 function writeValues(changes: object = {}): void {
   const [values, more] = [...read(GUIDE).matchAll(/^```yaml\n([^`]*)```$/gm)].map(([, text]) =>
     parse(text ?? ''),

@@ -1,6 +1,7 @@
 /**
- * The table of docs/operate/lost-machines.md. For each row a tenant writes and creates a key, a machine is destroyed at
- * once, and the commands of that row's section bring it back. The tenant then reads everything that it has written so far.
+ * The table of docs/operate/lost-machines.md. For each row a tenant writes and creates a key, a machine is
+ * destroyed at once, and the commands of that row's section bring it back. The tenant then reads everything
+ * that it has written so far.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -16,7 +17,9 @@ const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/lost-
 const single = new SingleServer(network);
 const nodes = new Nodes(network);
 
-/** Runs the section's next block of commands on each of the machines, and returns what it printed on the last. */
+/**
+ * Runs the section's next block of commands on each of the machines, and returns what it printed on the last.
+ */
 type Follow = (...machines: readonly Machine[]) => Promise<string>;
 
 /** `replace` destroys the machine, and does only what its section says. */

@@ -1,4 +1,6 @@
-/** The two installations whose machines lost-machines.platform.test.ts destroys, and what their tenant stores. */
+/**
+ * The two installations whose machines lost-machines.platform.test.ts destroys, and what their tenant stores.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Disk } from '../../support/disks.ts';
@@ -62,7 +64,10 @@ export abstract class Site {
     await this.tenant.run('aws s3 mb s3://papers');
   }
 
-  /** Stores an object, and waits until the backup has it. Then creates a key in the HSMs and uses it, without waiting. */
+  /**
+   * Stores an object, and waits until the backup has it. Then creates a key in the HSMs and uses it, without
+   * waiting.
+   */
   async write(): Promise<void> {
     const n = ++this.#writes;
     await this.tenant.run(`
@@ -141,7 +146,10 @@ export class SingleServer extends Site {
     return this.server;
   }
 
-  /** The tenant brings its profile and its secrets. The saved profile of the cluster was lost with the machine. */
+  /**
+   * The tenant brings its profile and its secrets. The saved profile of the cluster was lost with the
+   * machine.
+   */
   async asTenantOnServer(script: string): Promise<void> {
     await this.tenant.copyTo(this.server, ...TENANT_FILES, 'lockholm-secrets');
     await this.server.run(script);
@@ -177,7 +185,10 @@ const HOSTS = {
 type HostName = keyof typeof HOSTS;
 const HOST_NAMES = ['volumes', 'hsms'] as const;
 
-/** Two nodes with a database, a volume host and a host of HSMs. A second Lockholm on the tenant's machine has their buckets. */
+/**
+ * Two nodes with a database, a volume host and a host of HSMs. A second Lockholm on the tenant's machine has
+ * their buckets.
+ */
 export class Nodes extends Site {
   first!: Machine;
   second!: Machine;

@@ -1,4 +1,7 @@
-/** The test machines do what other tests rely on. Without this, a machine that was not really lost would prove nothing. */
+/**
+ * The test machines do what other tests rely on. Without this, a machine that was not really lost would prove
+ * nothing.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { createNetwork, requireMachines } from '../../support/machines.ts';

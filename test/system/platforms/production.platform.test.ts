@@ -1,6 +1,6 @@
 /**
- * Runs docs/operate/production.md from the package, on a machine with systemd and separate disks. The tenant has a second
- * machine. The tests run in their order.
+ * Runs docs/operate/production.md from the package, on a machine with systemd and separate disks. The tenant
+ * has a second machine. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -1,4 +1,7 @@
-/** The units that we ship run under a real systemd, with the commands of their guides. The tests run in their order. */
+/**
+ * The units that we ship run under a real systemd, with the commands of their guides. The tests run in their
+ * order.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { read } from '../../house/source.ts';

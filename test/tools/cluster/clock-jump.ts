@@ -1,4 +1,7 @@
-/** Preloaded into the supervisor. Each SIGUSR2 then moves the front's clock: two days ahead, right, two days behind, right. */
+/**
+ * Preloaded into the supervisor. Each SIGUSR2 then moves the front's clock: two days ahead, right, two days
+ * behind, right.
+ */
 import { preloadIntoFront } from '../../support/preload.ts';
 
 preloadIntoFront(`const { now } = Date; let turn = 0; process.on('SIGUSR2', () => turn++);

@@ -137,7 +137,10 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
 export const runOnDisk = (command: string, disk: string): Promise<unknown> =>
   promisify(execFile)('sh', ['-c', command], { ...unprivileged, cwd: disk });
 
-/** Returns the path of a new tmpfs, which lives in the namespaces of a child process. Undefined if they are not allowed. */
+/**
+ * Returns the path of a new tmpfs, which lives in the namespaces of a child process. Undefined if they are
+ * not allowed.
+ */
 async function mountDisk(size: string, started: AsyncDisposableStack): Promise<string | undefined> {
   const script = `mount -t tmpfs -o size=${size} none /tmp && echo mounted && exec cat`;
   const child = spawn('unshare', ['-rm', 'sh', '-c', script], { ...unprivileged, cwd: '/' });

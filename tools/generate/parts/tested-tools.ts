@@ -1,4 +1,6 @@
-/** The tools in docs/reference/compatibility.md. Add a row only for what you ran, then run `npm run generate`. */
+/**
+ * The tools in docs/reference/compatibility.md. Add a row only for what you ran, then run `npm run generate`.
+ */
 export interface TestedTool {
   readonly name: string;
   readonly version: string;

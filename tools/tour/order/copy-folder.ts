@@ -9,7 +9,9 @@ import { ignoreMissing } from '../../../src/base/files/missing-files.ts';
 const TRIES = 50;
 const PAUSE_MS = 100;
 
-/** Retries if the store or journal was written or a file was removed, because the copy could be inconsistent. */
+/**
+ * Retries if the store or journal was written or a file was removed, because the copy could be inconsistent.
+ */
 export async function copyFolder(data: string, to: string): Promise<void> {
   for (let tries = 0; tries < TRIES; tries += 1) {
     const before = written(data);

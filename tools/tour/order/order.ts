@@ -1,4 +1,7 @@
-/** Carries out an order served on the provider, using the data folder, the seal, the running server and its HSMs. */
+/**
+ * Carries out an order served on the provider, using the data folder, the seal, the running server and its
+ * HSMs.
+ */
 
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { GetObjectCommand } from '@aws-sdk/client-s3';

@@ -1,6 +1,6 @@
 /**
- * Reads a copy of the data folder using only the formats in docs/internals/formats/, without a server or a password. It can
- * decrypt only what the seal in the folder protects.
+ * Reads a copy of the data folder using only the formats in docs/internals/formats/, without a server or a
+ * password. It can decrypt only what the seal in the folder protects.
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';

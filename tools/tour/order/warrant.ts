@@ -1,4 +1,6 @@
-/** Follows a warrant by the procedure of docs/operate/legal-orders.md. Signing and age run in this process. */
+/**
+ * Follows a warrant by the procedure of docs/operate/legal-orders.md. Signing and age run in this process.
+ */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -26,7 +28,10 @@ interface Parts {
   readonly folder: string;
 }
 
-/** Throws unless the warrant yields the file under every key but the one in HSMs, and the tenant's log proves it. */
+/**
+ * Throws unless the warrant yields the file under every key but the one in HSMs, and the tenant's log proves
+ * it.
+ */
 export async function followWarrant(parts: Parts): Promise<void> {
   const { data } = parts.server;
   await establishCustodians(data);

@@ -1,4 +1,7 @@
-/** Sets up the arrangements with the AWS SDK. HSM users and keys have no AWS API, so they use the HSM protocol. */
+/**
+ * Sets up the arrangements with the AWS SDK. HSM users and keys have no AWS API, so they use the HSM
+ * protocol.
+ */
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -70,7 +73,10 @@ export async function inKeyStore(parts: Parts, storeId: string, way: WayId): Pro
   return stored(parts, KeyMetadata?.Arn ?? '', way);
 }
 
-/** Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept (docs/use/hsm-to-kms.md). */
+/**
+ * Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept
+ * (docs/use/hsm-to-kms.md).
+ */
 export async function exported(
   parts: Parts,
   cluster: TenantCluster,

@@ -1,4 +1,6 @@
-/** The tenant's certificate authority, equivalent to the `openssl` commands in examples/hsm/create-cluster.sh. */
+/**
+ * The tenant's certificate authority, equivalent to the `openssl` commands in examples/hsm/create-cluster.sh.
+ */
 import { createPublicKey, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';

@@ -1,4 +1,6 @@
-/** The tenant's HSM cluster. It is created through the CloudHSM API, then managed by direct TLS connections. */
+/**
+ * The tenant's HSM cluster. It is created through the CloudHSM API, then managed by direct TLS connections.
+ */
 import { randomBytes } from 'node:crypto';
 import {
   type CloudHSMV2Client,

@@ -13,7 +13,10 @@ export interface Result {
   readonly contradictions: readonly string[];
 }
 
-/** The actors who can do what the tour does. Getting material needs the disk; using a key also needs the machine. */
+/**
+ * The actors who can do what the tour does. Getting material needs the disk; using a key also needs the
+ * machine.
+ */
 const able = {
   material: ['staff', 'service-account', 'operator-as-one', 'thief-of-disk'],
   use: ['staff', 'service-account', 'operator-as-one'],
@@ -44,7 +47,10 @@ export function resultOf(arrangement: Arrangement, attempts: readonly Attempt[],
   return { arrangement, obtained, contradictions };
 }
 
-/** Returns a contradiction for each answer about the real key that differs from the comparison, which supposes one. */
+/**
+ * Returns a contradiction for each answer about the real key that differs from the comparison, which supposes
+ * one.
+ */
 export function levelContradictions(
   { way, subject }: Arrangement,
   report: Report,

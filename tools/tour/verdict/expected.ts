@@ -1,6 +1,7 @@
 /**
- * Predicts the outcome of an order from the custody rules. It adds a party with exactly the tour's capabilities to the
- * subject's facts: the party can read the disk and connect to every process, but cannot read process memory.
+ * Predicts the outcome of an order from the custody rules. It adds a party with exactly the tour's
+ * capabilities to the subject's facts: the party can read the disk and connect to every process, but cannot
+ * read process memory.
  */
 import { actorsOf } from '../../../src/custody/actors.ts';
 import { cellText } from '../../../src/custody/answers.ts';

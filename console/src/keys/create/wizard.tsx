@@ -25,7 +25,10 @@ const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | un
     : 'This is not a valid alias.',
 ];
 
-/** A key cannot be deleted at once. So the alias is checked first, and its failure does not lead to a second key. */
+/**
+ * A key cannot be deleted at once. So the alias is checked first, and its failure does not lead to a second
+ * key.
+ */
 async function createKey(draft: KeyDraft, root: string): Promise<string> {
   const AliasName = draft.alias && fullAlias(draft.alias);
   if (AliasName && (await kms.call('DescribeKey', { KeyId: AliasName }).catch(() => undefined)))

@@ -1,7 +1,8 @@
 /**
- * Trust material: a certificate with its key, or certificates to trust. All of it expires, and a process that reads it
- * only at its start fails months later, although the files were renewed in time. So it is read again every two seconds.
- * A new version is used for new connections if it is valid. Otherwise the previous one stays, and `rejection` says why.
+ * Trust material: a certificate with its key, or certificates to trust. All of it expires, and a process that
+ * reads it only at its start fails months later, although the files were renewed in time. So it is read again
+ * every two seconds. A new version is used for new connections if it is valid. Otherwise the previous one
+ * stays, and `rejection` says why.
  */
 import { createPublicKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -61,7 +62,10 @@ export class TrustMaterial<T> {
     this.#followers.push(changed);
   }
 
-  /** Reads the source now. A rejected version is checked again, because a certificate that is not valid yet becomes valid. */
+  /**
+   * Reads the source now. A rejected version is checked again, because a certificate that is not valid yet
+   * becomes valid.
+   */
   refresh(): void {
     const inUse = this.#inUse;
     const rejection = this.rejection;
@@ -79,7 +83,10 @@ export class TrustMaterial<T> {
     this.#stop();
   }
 
-  /** The first version is used even if it has expired. Stopping the server instead would also lock its attended HSMs. */
+  /**
+   * The first version is used even if it has expired. Stopping the server instead would also lock its
+   * attended HSMs.
+   */
   #adopt(value: T): void {
     if (this.#inUse !== undefined && isDeepStrictEqual(value, this.#inUse.value)) return;
     const validity = this.#source.check(value);
@@ -89,7 +96,10 @@ export class TrustMaterial<T> {
   }
 }
 
-/** The source of certificates to trust, in PEM. It refuses an empty list, with which Node would trust the public CAs. */
+/**
+ * The source of certificates to trust, in PEM. It refuses an empty list, with which Node would trust the
+ * public CAs.
+ */
 export const authorities = (name: string, read: () => string): TrustSource<string> => ({
   name,
   read,
@@ -100,8 +110,9 @@ export const authoritiesFile = (setting: string, path: string): TrustSource<stri
   authorities(`${setting} ${path}`, () => readFileSync(path, 'utf8'));
 
 /**
- * Keeps the default CAs of this thread current, because Node reads NODE_EXTRA_CA_CERTS only at its start. Code that keeps
- * a TLS context with the default CAs MUST replace it when `getCACertificates()` returns another array.
+ * Keeps the default CAs of this thread current, because Node reads NODE_EXTRA_CA_CERTS only at its start.
+ * Code that keeps a TLS context with the default CAs MUST replace it when `getCACertificates()` returns
+ * another array.
  */
 export function followExtraAuthorities(extra: TrustMaterial<string> | undefined): void {
   extra?.follow(() => {

@@ -35,8 +35,9 @@ export class Validity {
   readonly #purpose: Purpose;
 
   /**
-   * Of a chain, only the leaf and its issuer count, because peers may find another path from there. Of authorities, the
-   * one that expires last counts, because a file has the old and the new one during a change. Throws if `pem` is malformed.
+   * Of a chain, only the leaf and its issuer count, because peers may find another path from there. Of
+   * authorities, the one that expires last counts, because a file has the old and the new one during a
+   * change. Throws if `pem` is malformed.
    */
   constructor(pem: string, purpose: Purpose = 'servers') {
     const all = certificatesIn(pem);
@@ -63,7 +64,10 @@ export class Validity {
     return fits ? undefined : `the certificate is not for TLS ${this.#purpose}`;
   }
 
-  /** Returns a warning if renewal is overdue. Short-lived certificates are usually renewed with a third of their time left. */
+  /**
+   * Returns a warning if renewal is overdue. Short-lived certificates are usually renewed with a third of
+   * their time left.
+   */
   warning(now: number): string | undefined {
     const notice = Math.min(
       this.#purpose === 'authorities' ? AUTHORITY_NOTICE_MS : NOTICE_MS,

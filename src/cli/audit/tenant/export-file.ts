@@ -1,4 +1,7 @@
-/** Reads the file of `lockholm audit export`, which has a record on each line: docs/internals/formats/evidence.md. */
+/**
+ * Reads the file of `lockholm audit export`, which has a record on each line:
+ * docs/internals/formats/evidence.md.
+ */
 import { createReadStream } from 'node:fs';
 import { isObject } from '../../../base/text/json.ts';
 import { TlogError } from '../../../base/tlog/merkle.ts';

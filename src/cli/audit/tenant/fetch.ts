@@ -1,4 +1,7 @@
-/** Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and verifies nothing. */
+/**
+ * Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and
+ * verifies nothing.
+ */
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -76,7 +79,10 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
 
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
-/** Returns where the newest chain of digests begins. `lockholm recover` begins one that covers the old entries again. */
+/**
+ * Returns where the newest chain of digests begins. `lockholm recover` begins one that covers the old entries
+ * again.
+ */
 async function findChain(client: Client, { Earlier }: Head, begin: number, size: number): Promise<number> {
   let start = begin;
   if (Earlier.length === 0) return start;

@@ -32,7 +32,10 @@ export async function examineLive(
   return { recording, surveys };
 }
 
-/** Signs in everywhere first, so that a wrong profile fails at once. An account that is named twice is examined once. */
+/**
+ * Signs in everywhere first, so that a wrong profile fails at once. An account that is named twice is
+ * examined once.
+ */
 async function signInToAll({
   profile: profiles,
   role: roles,

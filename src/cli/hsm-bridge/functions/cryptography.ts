@@ -36,8 +36,8 @@ async function begin(
 }
 
 /**
- * Continues an operation with the whole message, a part, or its end. As section 5.2 requires, a failure ends the
- * operation, but a request for the size of the output or a buffer that is too small leaves it unchanged.
+ * Continues an operation with the whole message, a part, or its end. As section 5.2 requires, a failure ends
+ * the operation, but a request for the size of the output or a buffer that is too small leaves it unchanged.
  */
 async function proceed(
   { application, operations }: Session,

@@ -8,8 +8,8 @@ export interface Pkcs11Function {
   readonly takes: readonly Argument<unknown>[];
   readonly returns: readonly Returned<unknown>[];
   /**
-   * Calls with the same queue run one at a time. `session` is the queue of the first argument. `login` is for calls
-   * that can change the login.
+   * Calls with the same queue run one at a time. `session` is the queue of the first argument. `login` is for
+   * calls that can change the login.
    */
   readonly queue: 'session' | 'login' | 'none';
   /** The return value if the HSM does not find an object. Default: CKR_OBJECT_HANDLE_INVALID. */

@@ -1,4 +1,7 @@
-/** Objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). The HSM applies all rules but those about sessions. */
+/**
+ * Objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). The HSM applies all rules but those about
+ * sessions.
+ */
 import { type Template, valueIn } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKA, CKM } from '../../../keys/pkcs11/constants.ts';
 import { HANDLE_BYTES, type Session } from '../application.ts';
@@ -16,8 +19,8 @@ const isStoredObject = ({ application }: Session, object: string): boolean =>
   !application.sessionObjects.has(object);
 
 /**
- * Checks that the session may create an object from the template. Returns a function that records the new object.
- * `isDefault` is the value of CKA_TOKEN if the template has none.
+ * Checks that the session may create an object from the template. Returns a function that records the new
+ * object. `isDefault` is the value of CKA_TOKEN if the template has none.
  */
 function prepareCreation(
   session: Session,

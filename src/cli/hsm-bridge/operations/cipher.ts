@@ -16,8 +16,9 @@ interface Position {
 }
 
 /**
- * Encrypts or decrypts. ECB, CBC and CTR take any length: each part is a call with the IV that continues the message.
- * GCM and RSA hold the message until its end, so no plaintext is returned before it is authenticated.
+ * Encrypts or decrypts. ECB, CBC and CTR take any length: each part is a call with the IV that continues the
+ * message. GCM and RSA hold the message until its end, so no plaintext is returned before it is
+ * authenticated.
  */
 export class Cipher implements Operation {
   readonly #hsm: Login;

@@ -49,7 +49,9 @@ export class Signature implements Operation {
     return EMPTY;
   }
 
-  /** Returns a new digest if the bridge hashes the message. Throws if it cannot, and the message is too long. */
+  /**
+   * Returns a new digest if the bridge hashes the message. Throws if it cannot, and the message is too long.
+   */
   #digestFor({ length }: Buffer): Operation | undefined {
     const { scheme, hash } = mechanisms.get(this.#key.mechanism.type) ?? {};
     if (hash !== undefined && scheme !== 'hmac')

@@ -18,7 +18,10 @@ const MAX_ATTRIBUTES = 256;
 /** The size of a CK_ATTRIBUTE in the application. */
 const ATTRIBUTE_SIZE = 24;
 
-/** p11-kit sends CKA_DESTROYABLE as bytes, and has encodings for attributes of pkcs11t.h that HSMs do not have. */
+/**
+ * p11-kit sends CKA_DESTROYABLE as bytes, and has encodings for attributes of pkcs11t.h that HSMs do not
+ * have.
+ */
 const otherKinds = new Map<number, AttributeKind>([
   [CKA.DESTROYABLE, 'bytes'],
   ...[0x200, 0x301, 0x302, 0x405].map((type) => [type, 'flag'] as const),
@@ -90,7 +93,10 @@ export interface Found extends Wanted {
   readonly value: Uint8Array | ResultName;
 }
 
-/** The attributes, then the return value, because C_GetAttributeValue fills in the others if one of them fails. */
+/**
+ * The attributes, then the return value, because C_GetAttributeValue fills in the others if one of them
+ * fails.
+ */
 export const found: Returned<readonly Found[]> = {
   signature: 'aAu',
   write(writer, attributes) {

@@ -1,14 +1,16 @@
 /**
- * The framing of p11-kit's RPC protocol (docs/internals/formats/p11-kit-rpc.md). The client sends one byte, its version. After
- * that, a frame is a call number, the lengths of options and body, and those two. Threads of the client share the
- * stream, so calls run concurrently.
+ * The framing of p11-kit's RPC protocol (docs/internals/formats/p11-kit-rpc.md). The client sends one byte,
+ * its version. After that, a frame is a call number, the lengths of options and body, and those two. Threads
+ * of the client share the stream, so calls run concurrently.
  */
 import type { Readable, Writable } from 'node:stream';
 
 /** Version 2 would let C_DeriveKey return mechanism parameters, which no mechanism here has. */
 const MAX_VERSION = 1;
 const HEADER_SIZE = 12;
-/** The maximum size of the options and body of a request, in bytes: 16 MiB of data, and the other arguments. */
+/**
+ * The maximum size of the options and body of a request, in bytes: 16 MiB of data, and the other arguments.
+ */
 export const MAX_REQUEST = 16 * 1024 * 1024 + 1024;
 /** An oversized request is cut to this length, which still names the function and the session. */
 const KEPT_SIZE = 128;
@@ -18,7 +20,10 @@ const MAX_PENDING = 4 * 1024 * 1024;
 /** All clients share this many bytes for larger requests, because a client needs no login to send one. */
 let freeForLarge = 256 * 1024 * 1024;
 
-/** Returns the body of the reply. If `isTooLarge`, `body` is only the start of the request. It MUST NOT reject. */
+/**
+ * Returns the body of the reply. If `isTooLarge`, `body` is only the start of the request. It MUST NOT
+ * reject.
+ */
 export type Answer = (body: Buffer, isTooLarge: boolean) => Promise<Buffer>;
 
 /** Serves a client until it disconnects. `open` gets the version that the client offered. Never rejects. */

@@ -1,4 +1,7 @@
-/** The values in p11-kit's messages (docs/internals/formats/p11-kit-rpc.md). Each has letters in the signature of its message. */
+/**
+ * The values in p11-kit's messages (docs/internals/formats/p11-kit-rpc.md). Each has letters in the signature
+ * of its message.
+ */
 import type { Reader, Writer } from '../../../base/wire/codec.ts';
 
 export interface Argument<T> {
@@ -35,7 +38,9 @@ export const number: Argument<number> & Returned<number> = {
   write: (writer, value) => (value === UNAVAILABLE ? writer.raw(Buffer.alloc(8, 0xff)) : writer.u64(value)),
 };
 
-/** A CK_OBJECT_HANDLE is the HSM's own handle of 64 bits, so it is the same on every HSM and in every process. */
+/**
+ * A CK_OBJECT_HANDLE is the HSM's own handle of 64 bits, so it is the same on every HSM and in every process.
+ */
 export const handle: Argument<string> & Returned<string> = {
   signature: 'u',
   read: (reader) => reader.raw(8).toString('hex'),
@@ -64,7 +69,10 @@ export const capacity: Argument<number | undefined> = {
 /** The number of items that the application's array holds. */
 export const count: Argument<number> = { signature: 'fu', read: (reader) => reader.u32() };
 
-/** Bytes, or only their number. The client returns CKR_BUFFER_TOO_SMALL for a number, unless it asked for the size. */
+/**
+ * Bytes, or only their number. The client returns CKR_BUFFER_TOO_SMALL for a number, unless it asked for the
+ * size.
+ */
 export type Output = Uint8Array | number;
 export const output: Returned<Output> = {
   signature: 'ay',

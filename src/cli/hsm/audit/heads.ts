@@ -24,7 +24,10 @@ export async function readHeads(options: ProfileOptions, identity: string): Prom
   return heads;
 }
 
-/** `lines` begin with entry `first`. Returns the last entry that a head confirms, and the last head. Throws a Failure. */
+/**
+ * `lines` begin with entry `first`. Returns the last entry that a head confirms, and the last head. Throws a
+ * Failure.
+ */
 export function compareHeads(lines: readonly string[], first: number, heads: readonly Head[]) {
   let confirmed = 0;
   let latest = 0;

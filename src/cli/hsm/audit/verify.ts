@@ -87,7 +87,9 @@ async function verify(options: Options, file = ''): Promise<Answer> {
 const lastSigned = (lines: readonly string[], first: number): number =>
   first + lines.findLastIndex((line) => !line.endsWith(`\t${UNSIGNED}`));
 
-/** Anyone can forge a log that is signed by a key of their own, so the log's last key must be the trusted one. */
+/**
+ * Anyone can forge a log that is signed by a key of their own, so the log's last key must be the trusted one.
+ */
 function requireKey(entries: readonly AuditEntry[], key: Buffer, file: string, whole: boolean): void {
   const named = entries.filter(({ opcode }) => opcode === 'IDENTITY').at(-1);
   if (named === undefined && !whole) return;

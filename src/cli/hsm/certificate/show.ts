@@ -3,7 +3,10 @@ import { setAnswerAction } from '../answer.ts';
 import { withAnyHsm } from '../connect.ts';
 import { addHsmOptions } from '../selection.ts';
 
-/** The certificate comes from an authenticated HSM, so that the server cannot have the CA sign a key of its own. */
+/**
+ * The certificate comes from an authenticated HSM, so that the server cannot have the CA sign a key of its
+ * own.
+ */
 export function registerShow(certificate: Command): void {
   const command = certificate
     .command('show')

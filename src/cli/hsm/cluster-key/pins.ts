@@ -1,6 +1,7 @@
 /**
- * The cluster keys that this user has pinned (docs/internals/decisions/cluster-key.md). An impostor chooses its cluster id, and
- * may have the first key of another family, so a pin is looked up by id, by family and by address.
+ * The cluster keys that this user has pinned (docs/internals/decisions/cluster-key.md). An impostor chooses
+ * its cluster id, and may have the first key of another family, so a pin is looked up by id, by family and by
+ * address.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
@@ -21,9 +22,9 @@ interface Pin {
 }
 
 /**
- * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given.clusterKey` or, without one, is
- * under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted only while
- * the certificates are valid: afterwards, the CA's key may be in anybody's hands.
+ * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given.clusterKey` or,
+ * without one, is under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted
+ * only while the certificates are valid: afterwards, the CA's key may be in anybody's hands.
  */
 export async function checkPins(
   peer: HsmPeer,

@@ -22,8 +22,8 @@ export const addTextOptions = optionGroup((command) =>
 export type TextOptions = LoginOptions & OptionsOf<typeof addTextOptions>;
 
 /**
- * Reads the input and the AAD. Rejects with a Failure if options conflict or the input is too large. `overhead` is the
- * number of bytes by which the input is longer than its plaintext.
+ * Reads the input and the AAD. Rejects with a Failure if options conflict or the input is too large.
+ * `overhead` is the number of bytes by which the input is longer than its plaintext.
  */
 export async function readText(options: TextOptions, overhead = 0): Promise<{ text: Buffer; aad: Buffer }> {
   requireCompatibleOptions(options);

@@ -56,7 +56,8 @@ const addPairOptions = optionGroup((command) =>
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
   const { publicAttributes, privateAttributes } = options;
-  // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take any.
+  // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take
+  // any.
   const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? takeRandom(ID_SIZE);
   const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
   const templates = safeTemplates(options, privateAttributes ?? {}, mechanism === CKM.EC_KEY_PAIR_GEN);

@@ -48,8 +48,9 @@ export async function findKeys(
 }
 
 /**
- * Returns the only matching key, and rejects if there is none or several. `what` names the key in error messages. The
- * halves of a pair often have one label, so only keys that are `suitable` count, if there are any.
+ * Returns the only matching key, and rejects if there is none or several. `what` names the key in error
+ * messages. The halves of a pair often have one label, so only keys that are `suitable` count, if there are
+ * any.
  */
 export async function findOne(
   connection: HsmConnection,
@@ -72,7 +73,10 @@ export async function findOne(
   return first;
 }
 
-/** Whether a key has this attribute, whatever its value. Only private and secret keys have `sign`, for example. */
+/**
+ * Whether a key has this attribute, whatever its value. Only private and secret keys have `sign`, for
+ * example.
+ */
 export const hasAttribute =
   (name: string) =>
   (key: KeyInfo): boolean =>

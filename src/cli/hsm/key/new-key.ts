@@ -25,8 +25,8 @@ export const templateOption = <Verb extends 'unwrap' | 'derive'>(verb: Verb) =>
   ).argParser(parseAttribute);
 
 /**
- * Returns the templates of a new key, with which the keys that it unwraps or derives never leave, unless the options
- * say otherwise. Every private key on a curve gets one, because its owner can set CKA_DERIVE later.
+ * Returns the templates of a new key, with which the keys that it unwraps or derives never leave, unless the
+ * options say otherwise. Every private key on a curve gets one, because its owner can set CKA_DERIVE later.
  */
 export function safeTemplates(
   { unwrapTemplate, deriveTemplate }: TemplateOptions,
@@ -68,14 +68,19 @@ export const newKeyFields = ({ label, usage, extractable }: NewKeyOptions) => ({
   extractable,
 });
 
-/** Returns the template of a stored key. Throws a Failure for a session key, which would end with the command. */
+/**
+ * Returns the template of a stored key. Throws a Failure for a session key, which would end with the command.
+ */
 export function storedTemplate(label: string, values: AttributeValues = {}): Template {
   if (values.TOKEN === false)
     throw new Failure('A session key (token=false) would be erased when this command ends.', EXIT_USAGE);
   return templateOf({ TOKEN: true, LABEL: label, ...values });
 }
 
-/** Converts the options to a template. `fixed` describes the material. Throws a Failure for a key of a key store. */
+/**
+ * Converts the options to a template. `fixed` describes the material. Throws a Failure for a key of a key
+ * store.
+ */
 export function newKeyTemplate(options: NewKeyOptions, fixed: AttributeValues, isSecret = true): Template {
   const { label, usage, extractable, attributes } = options;
   if (usage === 'kms')

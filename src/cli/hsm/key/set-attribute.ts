@@ -44,7 +44,10 @@ export function registerSetAttribute(key: Command): void {
   });
 }
 
-/** Says how keys come back from under a trusted key. Its unwrap template is missing if the private half is elsewhere. */
+/**
+ * Says how keys come back from under a trusted key. Its unwrap template is missing if the private half is
+ * elsewhere.
+ */
 function trustNotice([template]: readonly Template[]): string {
   const undo = 'To undo this, run the command again with --value false.';
   if (template === undefined)

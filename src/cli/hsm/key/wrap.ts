@@ -66,8 +66,8 @@ async function intoFiles(path: string, run: () => ReturnType<typeof wrap>): Prom
   const { data } = await writeNewFile(path, (writeKey) =>
     writeNewFile(receiptPath, async (writeReceipt) => {
       const made = await run();
-      // Write the receipt first, because a wrapped key without a receipt looks like one whose export was never
-      // recorded.
+      // Write the receipt first, because a wrapped key without a receipt looks like one whose export was
+      // never recorded.
       await writeReceipt(made.receipt);
       await writeKey(made.wrapped);
       return made;

@@ -1,4 +1,7 @@
-/** `lockholm hsm host --profile`: adds this machine to an account at each start, so that a new address or key follows. */
+/**
+ * `lockholm hsm host --profile`: adds this machine to an account at each start, so that a new address or key
+ * follows.
+ */
 
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -29,7 +32,10 @@ const CONNECT_MS = 45_000;
 const POLL_MS = 500;
 const RETRY_MS = 5_000;
 
-/** Returns the host's default flags, and a function that adds it and returns what to print. Undefined without a profile. */
+/**
+ * Returns the host's default flags, and a function that adds it and returns what to print. Undefined without
+ * a profile.
+ */
 export async function planMachine(options: AddOptions) {
   const provider = providerIn(options);
   if (options.profile === undefined) {
@@ -49,7 +55,8 @@ export async function planMachine(options: AddOptions) {
       : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
     add: (host: RunningHost, replacement?: Replacement): Promise<string> =>
       addMachine(api, host, options, replacement).catch(async (error: unknown) => {
-        // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
+        // Existing HSMs must start again even while the server is down, or after the profile's key was
+        // replaced.
         const isGivenUp = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
         if (host.hasHadHsms && !isGivenUp && replacement === undefined) {
           if (isOutage(error)) void addLater(api, host, options);
@@ -68,7 +75,10 @@ const unconfirmed = (error: unknown): string =>
 const isOutage = (error: unknown): boolean =>
   error instanceof ApiFailure ? error.status >= 500 : error instanceof Failure && error.cause !== undefined;
 
-/** Retries until the server answers, because it cannot find a machine whose address or key has changed. Never rejects. */
+/**
+ * Retries until the server answers, because it cannot find a machine whose address or key has changed. Never
+ * rejects.
+ */
 async function addLater(api: ApiClient, host: RunningHost, options: AddOptions): Promise<void> {
   while (!(await Promise.race([host.stopped, delay(RETRY_MS, undefined, { ref: false })]))) {
     try {
@@ -98,7 +108,8 @@ async function addMachine(
       ...(zones !== undefined && { Zones: zones.split(',') }),
     });
   if (replacement !== undefined) {
-    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it up.
+    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it
+    // up.
     await add().catch(ignoreError('ConflictException'));
     await replacement.giveUp();
   }

@@ -1,4 +1,6 @@
-/** Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice. */
+/**
+ * Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice.
+ */
 
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -18,9 +20,9 @@ import type { AddOptions, RecoveryOptions } from './options.ts';
 export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 
 /**
- * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put the secrets
- * away, and a key that stays on this disk would make the keys look backed up. `restoredWith` is the file of the key that
- * a restore uses.
+ * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put
+ * the secrets away, and a key that stays on this disk would make the keys look backed up. `restoredWith` is
+ * the file of the key that a restore uses.
  */
 export async function chooseBackupTarget(
   { profile, recoveryKey, backupFolder, backupToServer }: BackupOptions,
@@ -37,7 +39,8 @@ export async function chooseBackupTarget(
   const isNew = profile !== undefined && !hasHadHsms && stored.kind === 'none';
   const file =
     recoveryKey ?? (isNew ? (restoredWith ?? join(defaultSecretsFolder(), RECOVERY_KEY_FILE)) : undefined);
-  // The owner is told to move the file away. A new key in its place would be one of which the owner has no copy.
+  // The owner is told to move the file away. A new key in its place would be one of which the owner has no
+  // copy.
   if (file === undefined || (!existsSync(file) && stored.kind === 'recovery-key')) return stored;
   if (existsSync(file)) return { kind: 'recovery-key', recipient: (await readRecoveryKey(file)).recipient };
   const { recipient } = await createRecoveryKey(file);

@@ -35,8 +35,8 @@ const SILENCE_MS = 30_000;
 const POLL_MS = 500;
 
 /**
- * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the steps that
- * follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
+ * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
+ * steps that follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
  */
 export async function planMachineRestore(options: MachineRestoreOptions, { data, hostId }: HostFolder) {
   if (!existsSync(options.restore)) throw new Failure(`The folder ${options.restore} does not exist.`);

@@ -72,7 +72,10 @@ async function findMember({ hsm: _, ...options }: Options, hsmId: string): Promi
   return found;
 }
 
-/** An approved HSM receives all keys of the cluster, so the user must confirm its identity, by option or prompt. */
+/**
+ * An approved HSM receives all keys of the cluster, so the user must confirm its identity, by option or
+ * prompt.
+ */
 async function confirmIdentity({ identity }: Options, hsmId: string, shown: string): Promise<void> {
   const told = `${hsmId} shows the identity\n\n  ${shown}\n\n`;
   if (identity === undefined) {

@@ -12,8 +12,8 @@ import {
 import { Failure } from '../../failure.ts';
 
 /**
- * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only that cluster
- * certificate and its renewals are accepted. Throws a Failure.
+ * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only
+ * that cluster certificate and its renewals are accepted. Throws a Failure.
  */
 export function readVerifiedReceipt(
   receipt: Buffer,
@@ -34,7 +34,10 @@ export function readVerifiedReceipt(
   }
 }
 
-/** Verifies an export receipt of the family of an authenticated HSM, whichever CA it had then. Throws HsmError or a Failure. */
+/**
+ * Verifies an export receipt of the family of an authenticated HSM, whichever CA it had then. Throws HsmError
+ * or a Failure.
+ */
 export function readExport(receipt: Buffer, { clusterKeys }: HsmPeer): ExportStatement {
   const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');
   if (statement.type === 'export') return statement;

@@ -11,8 +11,8 @@ const OLD_CODE =
   'server. Keep the OLD code as long as you keep them. If it leaked, delete them: anyone with that code can open them.';
 
 /**
- * Asks the server for a backup that the new code opens. A failure is returned as advice, because the code is already
- * replaced and a tenant may have no access to the operator's socket.
+ * Asks the server for a backup that the new code opens. A failure is returned as advice, because the code is
+ * already replaced and a tenant may have no access to the operator's socket.
  */
 export async function backUpUnderNewCode(data: string, clusterId: string): Promise<NewBackup> {
   const made = await callOperator(data, 'BackUpHsmClusters', {

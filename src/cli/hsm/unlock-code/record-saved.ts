@@ -2,8 +2,8 @@ import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
 import { callOperator } from '../../operator-client.ts';
 
 /**
- * Reports a saved unlock code to the cluster's server, whose socket can be reached only from its own machine. Returns
- * advice instead of rejecting, because the code is already in effect.
+ * Reports a saved unlock code to the cluster's server, whose socket can be reached only from its own machine.
+ * Returns advice instead of rejecting, because the code is already in effect.
  */
 export const recordSavedCode = (data: string, clusterId: string): Promise<string> =>
   callOperator(data, 'RecordSavedSecrets', { ClusterId: clusterId }).then(

@@ -29,7 +29,10 @@ interface CallRow<Name extends CallName> {
   readonly pages?: readonly [keyof CallInput<Name>, keyof Output<Name>];
   /** The error that the service returns if the setting does not exist. It counts as an empty response. */
   readonly absent?: string;
-  /** Whether AWS omits the fields if there is nothing to report. Otherwise an answer without them is a failure. */
+  /**
+   * Whether AWS omits the fields if there is nothing to report. Otherwise an answer without them is a
+   * failure.
+   */
   readonly mayBeEmpty?: true;
 }
 

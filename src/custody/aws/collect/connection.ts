@@ -1,4 +1,7 @@
-/** Connects to AWS with its own SDK, which finds credentials, endpoints and partitions, and retries throttled calls. */
+/**
+ * Connects to AWS with its own SDK, which finds credentials, endpoints and partitions, and retries throttled
+ * calls.
+ */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
@@ -89,7 +92,8 @@ const configuredRegion = (signIn: SignIn): Promise<string> =>
 function findCredentials(signIn: SignIn, region: string): Credentials {
   const { profile, role } = signIn;
   const { requestHandler } = settings(signIn);
-  // After a misspelt profile, the standard chain would continue with the machine's role, and so with another account.
+  // After a misspelt profile, the standard chain would continue with the machine's role, and so with another
+  // account.
   const named = profile !== undefined && {
     credentials: fromIni({ profile, clientConfig: { requestHandler } }),
   };

@@ -1,6 +1,7 @@
 /**
- * Keeps only the listed fields of an answer. Answers to read-only calls contain secrets, such as the environment of a
- * function, so nothing else is saved, judged or shown. A value of the wrong type is dropped, and counts as missing.
+ * Keeps only the listed fields of an answer. Answers to read-only calls contain secrets, such as the
+ * environment of a function, so nothing else is saved, judged or shown. A value of the wrong type is dropped,
+ * and counts as missing.
  */
 import { isObject } from '../../../base/text/json.ts';
 

@@ -217,7 +217,10 @@ const callersOf = (account: string): CallerSet => ({
   },
 });
 
-/** Returns the outsiders that come through a service or an identity provider, and not with an account of their own. */
+/**
+ * Returns the outsiders that come through a service or an identity provider, and not with an account of their
+ * own.
+ */
 function delegatedOpenings(scope: Scope, { principal, conditions }: Statement): readonly Opening[] {
   return (principal?.values ?? []).flatMap(({ kind, name }) => {
     if (kind === 'CanonicalUser')

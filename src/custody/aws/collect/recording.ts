@@ -1,6 +1,6 @@
 /**
- * The calls of one run, with what was kept of their answers (docs/internals/formats/aws-recording.md). A report is a function of
- * a recording, so a saved one gives the same report without credentials.
+ * The calls of one run, with what was kept of their answers (docs/internals/formats/aws-recording.md). A
+ * report is a function of a recording, so a saved one gives the same report without credentials.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { type CallName, callRow } from './calls.ts';
@@ -33,7 +33,10 @@ export interface AwsReply {
   readonly error?: string;
 }
 
-/** Sends one request, and resolves with the whole answer. Rejects with an error that has AWS's code as its name. */
+/**
+ * Sends one request, and resolves with the whole answer. Rejects with an error that has AWS's code as its
+ * name.
+ */
 export type SendToAws = (request: AwsRequest) => Promise<unknown>;
 
 export interface RecordingHead {

@@ -110,7 +110,9 @@ function levelWith(arrangement: Arrangement, sealed: readonly string[]): Level {
   });
 }
 
-/** Returns the levels of data in a service. With `noOperators: 'stated'`, they are also those of a key alone. */
+/**
+ * Returns the levels of data in a service. With `noOperators: 'stated'`, they are also those of a key alone.
+ */
 export function judgeArrangement(
   arrangement: Arrangement,
   noOperators?: KindFacts['noOperators'],

@@ -21,7 +21,9 @@ const CLOSE_DAYS = 7;
 const days = (time: string): number => Date.parse(time) / 86_400_000;
 const minute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
 
-/** Returns a function that finds the signs for an imported key, or undefined if there is none but the import. */
+/**
+ * Returns a function that finds the signs for an imported key, or undefined if there is none but the import.
+ */
 export function cheapWayFinder(
   backups: readonly HsmBackup[],
   events: readonly TrailEvent[],

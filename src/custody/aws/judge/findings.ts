@@ -83,7 +83,9 @@ const OFTEN_PLAIN = ['SSM parameter', 'SNS topic'];
 
 export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
 
-/** Within a kind, certain findings come first, then the earliest dates, and then the keys with the most data. */
+/**
+ * Within a kind, certain findings come first, then the earliest dates, and then the keys with the most data.
+ */
 export function collectFindings(
   { keys, resources }: AwsInventory,
   surveys: readonly AccountSurvey[],

@@ -14,7 +14,10 @@ export interface AwsReport extends AwsInventory {
   readonly at: string;
   readonly isDemo: boolean;
   readonly accounts: readonly Pick<AccountSurvey, 'id' | 'otherHost' | 'regions' | 'skipped'>[];
-  /** Whether AWS can technically read the worst protected data. It is absent if the accounts have no data and no keys. */
+  /**
+   * Whether AWS can technically read the worst protected data. It is absent if the accounts have no data and
+   * no keys.
+   */
   readonly level?: Level;
   readonly protections: Readonly<Record<Protection, ProtectionWords>>;
   readonly findings: readonly AwsFinding[];

@@ -27,7 +27,10 @@ const columns = [
 ] as const;
 type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefined };
 
-/** A spreadsheet runs a cell that begins with one of these characters as a formula, unless an apostrophe precedes it. */
+/**
+ * A spreadsheet runs a cell that begins with one of these characters as a formula, unless an apostrophe
+ * precedes it.
+ */
 const quote = (text = ''): string =>
   `"${printable(text)
     .replace(/^\s*[=+@-]/, "'$&")

@@ -1,4 +1,7 @@
-/** GenerateDataKeyPair: a key pair for the client's own use, whose private key is encrypted under a symmetric key. */
+/**
+ * GenerateDataKeyPair: a key pair for the client's own use, whose private key is encrypted under a symmetric
+ * key.
+ */
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
 import type { Handlers } from '../lanes/lane.ts';
 import type { OpenToken } from '../opened-tokens.ts';

@@ -16,8 +16,8 @@ interface Family {
   /** Generates key material, which the caller erases. */
   generate(spec: SupportedRow): Buffer | Promise<Buffer>;
   /**
-   * Converts unwrapped bytes to the stored form, or returns undefined if they are not a key of this spec. The caller
-   * erases input and result. Absent if the family does not support import.
+   * Converts unwrapped bytes to the stored form, or returns undefined if they are not a key of this spec. The
+   * caller erases input and result. Absent if the family does not support import.
    */
   import?(material: Buffer, spec: SupportedRow): Buffer | undefined;
 }

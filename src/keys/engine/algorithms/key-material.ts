@@ -12,8 +12,8 @@ const MULTI_REGION = 'mrk-';
 const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
 
 /**
- * Returns the key spec for material that is about to be generated or imported. Throws `refused` if the binding is
- * invalid, already has a material id, or does not allow this origin.
+ * Returns the key spec for material that is about to be generated or imported. Throws `refused` if the
+ * binding is invalid, already has a material id, or does not allow this origin.
  */
 export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedRow {
   const spec = keySpecOf(binding);
@@ -39,7 +39,9 @@ export function keySpecOf(binding: Binding): SupportedRow {
   return spec;
 }
 
-/** Returns whether the Region fits the key id: `*` for a multi-Region key, a specific Region for any other. */
+/**
+ * Returns whether the Region fits the key id: `*` for a multi-Region key, a specific Region for any other.
+ */
 export function isRegionAllowed({ keyId, region }: Pick<Binding, 'keyId' | 'region'>): boolean {
   return keyId.startsWith(MULTI_REGION) ? region === '*' : parseRegion(region) !== undefined;
 }

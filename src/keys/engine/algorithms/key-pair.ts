@@ -46,8 +46,9 @@ export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der
 const PROBE = Buffer.from('lockholm/key-pair/1');
 
 /**
- * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get the same
- * material id. Returns undefined if the key does not parse, `fits` rejects it, or its two halves do not match.
+ * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get
+ * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or its two halves do
+ * not match.
  */
 export function importKeyPair(
   der: Buffer,

@@ -20,7 +20,10 @@ export interface Signer {
 /** Derives the hash from the end of the name of an RSA, ECDSA or Ed25519 algorithm: `sha256`. */
 export const hashOf = (algorithm: string): string => `sha${algorithm.slice(-3)}`;
 
-/** These two run on the thread pool and do not block the lane. `hash` is null if the algorithm defines its own. */
+/**
+ * These two run on the thread pool and do not block the lane. `hash` is null if the algorithm defines its
+ * own.
+ */
 export const signOnPool: (
   hash: string | null,
   message: Uint8Array,

@@ -17,7 +17,9 @@ import type { Handlers } from './lane.ts';
 
 const DATA_KEY_NONCE = 16;
 
-/** Returns the handlers of the fast lane. Those that need the domain state throw `sealed` until it is loaded. */
+/**
+ * Returns the handlers of the fast lane. Those that need the domain state throw `sealed` until it is loaded.
+ */
 export function fastLane(
   domain: Domain,
   opened: OpenedTokens = new OpenedTokens(),

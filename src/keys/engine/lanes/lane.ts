@@ -3,8 +3,8 @@ import type { MessageName, ReplyOf, RequestOf } from '../protocol/messages.ts';
 import type { Session } from '../session.ts';
 
 /**
- * Handles one message, and throws EngineError to refuse it. Request bytes are views: copy them if they are needed after
- * the return or the first `await`. Reply bytes pass to the caller, which erases the secret ones.
+ * Handles one message, and throws EngineError to refuse it. Request bytes are views: copy them if they are
+ * needed after the return or the first `await`. Reply bytes pass to the caller, which erases the secret ones.
  */
 export type Handler<N extends MessageName> = (
   request: RequestOf<N>,

@@ -1,4 +1,7 @@
-/** The slow lane: uses key pairs, generates keys and secrets, and is the only lane that changes the domain state. */
+/**
+ * The slow lane: uses key pairs, generates keys and secrets, and is the only lane that changes the domain
+ * state.
+ */
 import { createPrivateKey, randomBytes } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
 import { RandomPool } from '../../../base/crypto/random-pool.ts';
@@ -67,7 +70,8 @@ export function slowLane(
     createDomain: ({ dev }) => domain.proposeFirst(dev),
     async loadDomain({ blob }) {
       const loaded = domain.examine(blob);
-      // Update the fast lane first, so that it has the new domain key before this lane creates tokens under it.
+      // Update the fast lane first, so that it has the new domain key before this lane creates tokens under
+      // it.
       await push(loaded.blob);
       domain.apply(loaded);
       return { epoch: domain.epoch };

@@ -1,6 +1,6 @@
 /**
- * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then each
- * field in this order as u8 length and UTF-8 bytes. See docs/internals/formats/token.md.
+ * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then
+ * each field in this order as u8 length and UTF-8 bytes. See docs/internals/formats/token.md.
  */
 
 import { FrameError } from '../../../base/wire/codec.ts';
@@ -15,7 +15,10 @@ export const tokenKinds = [
 ] as const;
 export type TokenKind = (typeof tokenKinds)[number];
 
-/** The members of the domain state that are keys. Like token kinds, each needs an entry in server/custody/records/inventory.ts. */
+/**
+ * The members of the domain state that are keys. Like token kinds, each needs an entry in
+ * server/custody/records/inventory.ts.
+ */
 export type DomainSecret = Exclude<
   keyof DomainState,
   'epoch' | 'isDev' | 'rulesSerial' | 'sealGeneration' | 'hasRowLog'
@@ -34,8 +37,8 @@ export interface Binding {
   /** The key spec. For an import key it is the wrapping key spec. */
   readonly keySpec: string;
   /**
-   * The usage. For an import key it is the wrapping algorithm; for a store's credential, the user that it logs in
-   * as.
+   * The usage. For an import key it is the wrapping algorithm; for a store's credential, the user that it
+   * logs in as.
    */
   readonly usage: string;
   readonly origin: string;
@@ -83,7 +86,10 @@ export function decodeBinding(encoded: Uint8Array): Binding {
   return out as unknown as Binding;
 }
 
-/** Reads one field without validation. For a malformed binding, which the engine refuses, the result is arbitrary. */
+/**
+ * Reads one field without validation. For a malformed binding, which the engine refuses, the result is
+ * arbitrary.
+ */
 export function fieldOf(encoded: Uint8Array, field: keyof Binding): string {
   let at = 1;
   for (const name of bindingFields) {

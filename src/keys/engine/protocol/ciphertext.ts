@@ -1,8 +1,9 @@
 /**
- * The unencrypted header of a ciphertext of SYMMETRIC_DEFAULT, which names scheme, key and material so that Decrypt
- * needs no KeyId. Authenticated: the whole header is associated data. Layout (docs/internals/formats/ciphertext.md):
+ * The unencrypted header of a ciphertext of SYMMETRIC_DEFAULT, which names scheme, key and material so that
+ * Decrypt needs no KeyId. Authenticated: the whole header is associated data. Layout
+ * (docs/internals/formats/ciphertext.md):
  *
- *   u8  scheme       1 = material held by the engine, 2 = material held by an HSM, 3 = engine and external key
+ *   u8  scheme       where the material is: 1 = the engine, 2 = an HSM, 3 = engine and external key
  *   u8  key id form  0 = UUID, 1 = multi-Region (mrk-)
  *   6   account      48-bit big-endian integer
  *   16  key id
@@ -11,8 +12,8 @@
  *   n   ciphertext   AES-256-GCM
  *   16  tag
  *
- * In scheme 2 the bytes before the nonce are associated data, and the rest is the HSM's output. Scheme 3 shares
- * only the header.
+ * In scheme 2 the bytes before the nonce are associated data, and the rest is the HSM's output. Scheme 3
+ * shares only the header.
  */
 export const SCHEME_ENGINE = 1;
 export const SCHEME_HSM = 2;
@@ -22,7 +23,10 @@ const NONCE_SIZE = 16;
 /** Bytes before the nonce. */
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
 const TAG_SIZE = 16;
-/** Begins the context of the XKS proxy's ciphertexts, and no encryption context (docs/internals/formats/xks-ciphertext.md). */
+/**
+ * Begins the context of the XKS proxy's ciphertexts, and no encryption context
+ * (docs/internals/formats/xks-ciphertext.md).
+ */
 export const XKS_CONTEXT = Buffer.from('\xff\xff\xff\xfflockholm/xks/1\0', 'latin1');
 
 export interface CiphertextHeader {
@@ -52,7 +56,10 @@ export function encodeName(scheme: ParsedHeader['scheme'], header: CiphertextHea
   return out;
 }
 
-/** Parses a header without authenticating it. Returns undefined if the blob is malformed or its scheme is unknown. */
+/**
+ * Parses a header without authenticating it. Returns undefined if the blob is malformed or its scheme is
+ * unknown.
+ */
 export function parseHeader(blob: Uint8Array): ParsedHeader | undefined {
   const buffer = Buffer.from(blob.buffer, blob.byteOffset, blob.byteLength);
   const scheme = buffer[0];

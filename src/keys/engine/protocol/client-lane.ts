@@ -1,6 +1,6 @@
 /**
- * The front's connection to one engine. A call stays pending until its reply or its deadline, and is resent if the
- * socket pair is replaced.
+ * The front's connection to one engine. A call stays pending until its reply or its deadline, and is resent
+ * if the socket pair is replaced.
  */
 import type { Socket } from 'node:net';
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -231,7 +231,8 @@ export class ClientLane {
     const call = this.#pending.get(id);
     if (call === undefined) return undefined;
     this.#pending.delete(id);
-    // Once a Map is in V8's old generation, its discarded tables keep finished calls alive until a full collection.
+    // Once a Map is in V8's old generation, its discarded tables keep finished calls alive until a full
+    // collection.
     if (this.#pending.size === 0) this.#pending = new Map();
     this.#pendingBytes -= call.size;
     return call;

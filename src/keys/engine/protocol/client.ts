@@ -1,6 +1,6 @@
 /**
- * The front's client of the two engines. Calls wait while an engine restarts and are resent on the new socket pair.
- * Calls without a reply by their deadline fail as `unavailable`.
+ * The front's client of the two engines. Calls wait while an engine restarts and are resent on the new socket
+ * pair. Calls without a reply by their deadline fail as `unavailable`.
  */
 import type { Socket } from 'node:net';
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
@@ -22,8 +22,8 @@ export interface EngineClientOptions {
   /** Asks the supervisor for a new socket pair, to be passed to `attach`. */
   onPairLost(lane: Lane): void;
   /**
-   * Called when an engine answers on a new socket pair. If the slow lane is sealed, both engines were down and it needs
-   * `loadDomain` with the stored state. It is safe to send that every time.
+   * Called when an engine answers on a new socket pair. If the slow lane is sealed, both engines were down
+   * and it needs `loadDomain` with the stored state. It is safe to send that every time.
    */
   onOpen?(lane: Lane, hello: Hello): void;
   /** Called when an engine session ends, before the lane's next session begins. */
@@ -43,8 +43,9 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** The limit of concurrent RSA key generations, each of which can occupy a processor for seconds. */
 const GENERATED_AT_ONCE = 2;
 /**
- * RSA key generation gets this many times the deadline. The engine cannot abandon it, so after an early timeout each
- * retry would wait behind it. With the time in the queue, the default stays below the 60 s that SDKs wait.
+ * RSA key generation gets this many times the deadline. The engine cannot abandon it, so after an early
+ * timeout each retry would wait behind it. With the time in the queue, the default stays below the 60 s that
+ * SDKs wait.
  */
 const GENERATION_DEADLINES = 4;
 const SLOW_AT_ONCE = 16;
@@ -152,7 +153,10 @@ export class EngineClient implements Engine {
     };
   }
 
-  /** Once a state exists, a sealed engine soon gets it from its peer or the front, so calls wait instead of failing. */
+  /**
+   * Once a state exists, a sealed engine soon gets it from its peer or the front, so calls wait instead of
+   * failing.
+   */
   #domainLoaded(): void {
     this.#domainKnown = true;
     this.#lanes.fast.recheck();

@@ -1,10 +1,10 @@
 /**
- * Every message between a front and an engine, defined once for both sides. The engine sends only replies: each request
- * gets one reply of its own type or an error. No message returns stored key material, and none unseals: engines unseal
- * each other over their own socket pair (see peer.ts).
+ * Every message between a front and an engine, defined once for both sides. The engine sends only replies:
+ * each request gets one reply of its own type or an error. No message returns stored key material, and none
+ * unseals: engines unseal each other over their own socket pair (see peer.ts).
  *
- * `binding` is what a token is bound to (binding.ts); the engine refuses a token whose binding differs. All messages
- * may be sent again after a lost reply: nothing takes effect until the front stores the result.
+ * `binding` is what a token is bound to (binding.ts); the engine refuses a token whose binding differs. All
+ * messages may be sent again after a lost reply: nothing takes effect until the front stores the result.
  */
 
 import { CodedError } from '../../../base/errors.ts';
@@ -26,11 +26,14 @@ const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
 const bound = { binding: bytes, token: bytes } as const;
 /**
- * With `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), the reply's secret is CMS EnvelopedData for its
- * owner (algorithms/recipient/envelope.ts).
+ * With `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), the reply's secret is CMS EnvelopedData
+ * for its owner (algorithms/recipient/envelope.ts).
  */
 const forRecipient = { recipient: optional(bytes) } as const;
-/** A legal order's use gets no number, because a gap in the tenant's numbers would reveal it before its notice. */
+/**
+ * A legal order's use gets no number, because a gap in the tenant's numbers would reveal it before its
+ * notice.
+ */
 const forOrder = { uncounted: optional(flag) } as const;
 
 const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both', Request, Reply>(
@@ -42,8 +45,8 @@ const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both'
 
 export const messages = {
   /**
-   * The first message on each socket pair. A new pair starts a new `session`, in which use counters start at 1. `epoch`
-   * is the epoch of the current domain state, or 0 if the engine is sealed.
+   * The first message on each socket pair. A new pair starts a new `session`, in which use counters start
+   * at 1. `epoch` is the epoch of the current domain state, or 0 if the engine is sealed.
    */
   hello: define(1, 'both', empty, struct({ session: text, lane: u8, epoch: u64, sealed: flag })),
 
@@ -94,7 +97,10 @@ export const messages = {
     struct({ rows: list(struct({ ...row, mac: bytes })) }),
     struct({ valid: list(flag) }),
   ),
-  /** The key for the batches of one writer of the journal. During a rotation of the seal, its former key follows. */
+  /**
+   * The key for the batches of one writer of the journal. During a rotation of the seal, its former key
+   * follows.
+   */
   writerKeys: define(22, 'fast', struct({ name: text }), struct({ keys: list(bytes) })),
   /** The SigV4 signing key of one day: `date` is YYYYMMDD. */
   signingKey: define(
@@ -112,7 +118,9 @@ export const messages = {
     struct({ keyId: u64, claims: bytes, date: text, region: text, service: text }),
     struct({ key: secret }),
   ),
-  /** Checks a base64 signature of version 2. Its HMAC key is the secret itself, which a front must not see. */
+  /**
+   * Checks a base64 signature of version 2. Its HMAC key is the secret itself, which a front must not see.
+   */
   verifySignatureV2: define(
     28,
     'fast',
@@ -140,8 +148,9 @@ export const messages = {
 
   // Slow lane: use of key pairs, which can take milliseconds.
   /**
-   * `algorithm` and `type` are SigningAlgorithm and MessageType of the KMS API (base/aws/signing-algorithms.ts). Signatures
-   * are encoded as in AWS KMS: DER for ECDSA, otherwise as the algorithm's standard defines.
+   * `algorithm` and `type` are SigningAlgorithm and MessageType of the KMS API
+   * (base/aws/signing-algorithms.ts). Signatures are encoded as in AWS KMS: DER for ECDSA, otherwise as the
+   * algorithm's standard defines.
    */
   sign: define(
     70,
@@ -171,8 +180,8 @@ export const messages = {
     struct({ plaintext: secret, counter: u64 }),
   ),
   /**
-   * Like `reEncrypt`, but at least one key is an RSA key. The context of an RSA key is empty. The plaintext stays in
-   * the engine.
+   * Like `reEncrypt`, but at least one key is an RSA key. The context of an RSA key is empty. The plaintext
+   * stays in the engine.
    */
   rsaReEncrypt: define(
     75,
@@ -210,8 +219,8 @@ export const messages = {
     struct({ sharedSecret: secret, counter: u64 }),
   ),
   /**
-   * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a symmetric key,
-   * and returned in clear only if asked for.
+   * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
+   * symmetric key, and returned in clear only if asked for.
    */
   generateDataKeyPair: define(
     79,
@@ -230,15 +239,16 @@ export const messages = {
 
   // Slow lane: generation, and the domain state, which only this lane changes.
   /**
-   * Proposes the sealed domain state of epoch 1. It takes effect through loadDomain once the front has stored it. `dev`
-   * permanently marks the data folder as created with `--dev`.
+   * Proposes the sealed domain state of epoch 1. It takes effect through loadDomain once the front has stored
+   * it. `dev` permanently marks the data folder as created with `--dev`.
    */
   createDomain: define(30, 'slow', struct({ dev: flag }), struct({ blob: bytes, epoch: u64 })),
   /** Loads a stored state of the current epoch or a later one, and pushes it to the fast lane. */
   loadDomain: define(31, 'slow', struct({ blob: bytes }), struct({ epoch: u64 })),
   /**
-   * Proposes a state with a new current domain key. It has the next epoch, or `minimumEpoch` if that is later, so that
-   * a restored store continues after the last epoch in the journal. It takes effect through loadDomain.
+   * Proposes a state with a new current domain key. It has the next epoch, or `minimumEpoch` if that is
+   * later, so that a restored store continues after the last epoch in the journal. It takes effect through
+   * loadDomain.
    */
   rotateDomainKey: define(
     32,
@@ -293,13 +303,13 @@ export const messages = {
     struct({ token: bytes }),
   ),
   /**
-   * Decrypts a key store's password for a login. The front keeps it only in memory, while the store is connected.
-   * Tokens of any other kind are refused.
+   * Decrypts a key store's password for a login. The front keeps it only in memory, while the store is
+   * connected. Tokens of any other kind are refused.
    */
   openStoreCredential: define(47, 'slow', struct(bound), struct({ password: text })),
   /**
-   * Generates an import key. `binding` is of kind import-key with an empty material id; the reply's SHA-256 of the
-   * public key (SPKI, DER) completes it. The private key is returned only as a token.
+   * Generates an import key. `binding` is of kind import-key with an empty material id; the reply's SHA-256
+   * of the public key (SPKI, DER) completes it. The private key is returned only as a token.
    */
   createImportKey: define(
     43,
@@ -308,10 +318,10 @@ export const messages = {
     struct({ token: bytes, publicKey: bytes, publicKeyHash: text }),
   ),
   /**
-   * Unwraps key material into a token. `binding` has an empty material id, and names the key that the import key was
-   * created for. `known` lists material ids of that key: the material MUST be among them if `existing` is set, and MUST
-   * NOT be otherwise. Fails as `invalid-ciphertext` if it does not unwrap, and as `incorrect-material` if it breaks
-   * that rule or is not a key of the spec.
+   * Unwraps key material into a token. `binding` has an empty material id, and names the key that the import
+   * key was created for. `known` lists material ids of that key: the material MUST be among them if
+   * `existing` is set, and MUST NOT be otherwise. Fails as `invalid-ciphertext` if it does not unwrap, and as
+   * `incorrect-material` if it breaks that rule or is not a key of the spec.
    */
   importMaterial: define(
     44,
@@ -355,10 +365,11 @@ export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
 
 /**
- * Why an engine refused. `sealed`: no domain state yet. `wrong-token`: altered, of another kind or bound to something
- * else. `invalid-ciphertext`: one failure whatever the cause. `unknown-domain-key`: the front should reload the domain
- * state. `stale-domain`: the state is older than the current one. `refused`: a use that the binding does not allow, or
- * a value out of bounds. `incorrect-material`: imported material is invalid or not the expected one.
+ * Why an engine refused. `sealed`: no domain state yet. `wrong-token`: altered, of another kind or bound to
+ * something else. `invalid-ciphertext`: one failure whatever the cause. `unknown-domain-key`: the front
+ * should reload the domain state. `stale-domain`: the state is older than the current one. `refused`: a use
+ * that the binding does not allow, or a value out of bounds. `incorrect-material`: imported material is
+ * invalid or not the expected one.
  */
 export const engineErrorCodes = [
   'sealed',
@@ -384,8 +395,8 @@ export class EngineError extends CodedError<EngineErrorCode> {
 export interface Engine {
   call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>>;
   /**
-   * Returns the current session of the engine that answers this message. It changes with each new socket pair, so read
-   * it as soon as the reply arrives.
+   * Returns the current session of the engine that answers this message. It changes with each new socket
+   * pair, so read it as soon as the reply arrives.
    */
   sessionOf(name: MessageName): string;
 }

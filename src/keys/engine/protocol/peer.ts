@@ -1,11 +1,13 @@
 /**
- * The messages between engines, over a socket pair of their own. Only these messages contain the root key. Either
- * end may send first; `taken` answers the other two and repeats their request id.
+ * The messages between engines, over a socket pair of their own. Only these messages contain the root key.
+ * Either end may send first; `taken` answers the other two and repeats their request id.
  */
 import { bytes, struct, u64 } from '../../../base/wire/codec.ts';
 
 export const peerMessages = {
-  /** The first message from an engine that holds the root key. `blob` is the current domain state, or empty. */
+  /**
+   * The first message from an engine that holds the root key. `blob` is the current domain state, or empty.
+   */
   unseal: { code: 200, body: struct({ rootKey: bytes, blob: bytes }) },
   /** A domain state of a later epoch, from the slow lane. */
   domain: { code: 201, body: struct({ blob: bytes }) },

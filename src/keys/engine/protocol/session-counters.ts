@@ -1,6 +1,6 @@
 /**
- * Tracks the last use counter of each key material in an engine session. When the session ends, the front records these
- * final values in the journal.
+ * Tracks the last use counter of each key material in an engine session. When the session ends, the front
+ * records these final values in the journal.
  */
 import { decodeBinding } from './binding.ts';
 

@@ -1,4 +1,7 @@
-/** The unencrypted fields of a token: u8 format version, u8 kind, u32 domain key id (docs/internals/formats/token.md). */
+/**
+ * The unencrypted fields of a token: u8 format version, u8 kind, u32 domain key id
+ * (docs/internals/formats/token.md).
+ */
 const DOMAIN_KEY_AT = 2;
 
 /** Returns the id of the domain key that encrypts the token. */

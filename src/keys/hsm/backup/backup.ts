@@ -1,7 +1,7 @@
 /**
- * Backups (docs/internals/formats/hsm-store.md, "Backup"): all objects except the members, encrypted under a key that is
- * wrapped like the storage key. Removed objects are not included, because a restored cluster has no members with
- * older changes.
+ * Backups (docs/internals/formats/hsm-store.md, "Backup"): all objects except the members, encrypted under a
+ * key that is wrapped like the storage key. Removed objects are not included, because a restored cluster has
+ * no members with older changes.
  */
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -52,14 +52,19 @@ export function makeBackup(hsm: UnlockedHsm, wrapsOf: (key: KeyObject) => readon
 const backupTooLarge = (): HsmError =>
   new HsmError('full', 'the cluster is too large for a backup, which has at most 100,000 objects and 64 MiB');
 
-/** Splits a backup into header and ciphertext without authenticating it. Throws `refused` if it is malformed. */
+/**
+ * Splits a backup into header and ciphertext without authenticating it. Throws `refused` if it is malformed.
+ */
 export function parseBackup(blob: Buffer): SealedBackup {
   const { header, rest } = readBackupHeader(blob, (reader) => sealedForm.read(reader));
   const tailSize = 8 + rest.nonce.length + rest.sealed.length;
   return { header, aad: blob.subarray(0, blob.length - tailSize), ...rest };
 }
 
-/** Decrypts a backup. Throws `tampered` if it does not authenticate, and `refused` if its content is malformed. */
+/**
+ * Decrypts a backup. Throws `tampered` if it does not authenticate, and `refused` if its content is
+ * malformed.
+ */
 export function openBackup({ aad, nonce, sealed }: SealedBackup, key: KeyObject): readonly Change[] {
   const content = gcmOpen(key, nonce, aad, sealed);
   if (content === undefined) throw new HsmError('tampered', 'the backup was altered');

@@ -1,6 +1,6 @@
 /**
- * The header of a backup (docs/internals/formats/hsm-store.md, "Backup"). A client that restores the backup needs only the
- * header to open its key, and the MAC proves that the key belongs to this backup.
+ * The header of a backup (docs/internals/formats/hsm-store.md, "Backup"). A client that restores the backup
+ * needs only the header to open its key, and the MAC proves that the key belongs to this backup.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
@@ -78,7 +78,10 @@ export function headerOfBackup(start: Buffer): Buffer | undefined {
   return Buffer.concat([MAGIC, writer.take()]);
 }
 
-/** Returns the cluster that a backup names, unverified, or undefined if the bytes are not the start of a backup. */
+/**
+ * Returns the cluster that a backup names, unverified, or undefined if the bytes are not the start of a
+ * backup.
+ */
 export function originOfBackup(start: Buffer): Pick<Signed, 'clusterId' | 'clusterCertificate'> | undefined {
   const whole = headerOfBackup(start);
   return whole && header.read(new Reader(whole, MAGIC.length));

@@ -30,7 +30,9 @@ export class BackupTransfer {
     return { part: this.#made.subarray(offset, offset + Math.min(length, MAX_PART)) };
   }
 
-  /** Appends a part of an incoming backup. If the total is too long, discards all parts and throws `refused`. */
+  /**
+   * Appends a part of an incoming backup. If the total is too long, discards all parts and throws `refused`.
+   */
   write(part: Uint8Array): void {
     this.#size += part.length;
     if (this.#size > MAX_BACKUP) {
@@ -40,7 +42,9 @@ export class BackupTransfer {
     this.#parts.push(Buffer.from(part));
   }
 
-  /** Assembles the written parts. Throws `refused` unless they form a backup with this cluster certificate. */
+  /**
+   * Assembles the written parts. Throws `refused` unless they form a backup with this cluster certificate.
+   */
   finish(clusterCertificate: string): SealedBackup {
     const blob = Buffer.concat(this.#parts);
     this.#dropParts();

@@ -14,7 +14,10 @@ export const UNLOCK_COMMAND = 'lockholm hsm unlock';
 export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
   [UNLOCK_COMMAND, ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
 
-/** The command with which a tenant opens the HSMs of a key store. It finds their addresses, and asks for missing secrets. */
+/**
+ * The command with which a tenant opens the HSMs of a key store. It finds their addresses, and asks for
+ * missing secrets.
+ */
 export const openStoreCommand = (clusterId: string, region: string): string =>
   `lockholm key-store restore ${clusterId} --region ${region}`;
 
@@ -22,5 +25,8 @@ export const openStoreCommand = (clusterId: string, region: string): string =>
 export const restoreCommand = (clusterId: string, region: string): string =>
   `${openStoreCommand(clusterId, region)} --secrets FOLDER`;
 
-/** The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's password. */
+/**
+ * The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's
+ * password.
+ */
 export const RENEW_COMMAND = 'lockholm hsm certificate renew';

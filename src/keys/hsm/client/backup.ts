@@ -1,4 +1,7 @@
-/** Checks a backup outside an HSM, for its owner: before a restore, and in a rehearsal. It returns no key material. */
+/**
+ * Checks a backup outside an HSM, for its owner: before a restore, and in a rehearsal. It returns no key
+ * material.
+ */
 import { openBackup, parseBackup } from '../backup/backup.ts';
 import { readBackupHeader } from '../backup/header.ts';
 import { certificationOf } from '../cluster-key.ts';
@@ -21,7 +24,10 @@ export interface CheckedBackup extends CheckedHeader {
   hasPassword(user: string, password: string): Promise<boolean>;
 }
 
-/** Checks that the unlock code opens the key in a header. Throws HsmError `wrong-credential`, `untrusted` or `refused`. */
+/**
+ * Checks that the unlock code opens the key in a header. Throws HsmError `wrong-credential`, `untrusted` or
+ * `refused`.
+ */
 export function checkBackupHeader(bytes: Buffer, code: string): CheckedHeader {
   const { header } = readBackupHeader(bytes, () => undefined);
   openBackupKey(header, code);

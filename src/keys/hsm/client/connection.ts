@@ -1,4 +1,6 @@
-/** A connection to one HSM. TLS 1.3 ends in the HSM, which authenticates itself before anything is sent to it. */
+/**
+ * A connection to one HSM. TLS 1.3 ends in the HSM, which authenticates itself before anything is sent to it.
+ */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
 import { HsmError } from '../protocol/errors.ts';
@@ -67,7 +69,10 @@ export class HsmConnection {
     return this.#link.pending;
   }
 
-  /** Sends a request. Bytes in the reply alias the receive buffer: copy them to keep them. Rejects with HsmError. */
+  /**
+   * Sends a request. Bytes in the reply alias the receive buffer: copy them to keep them. Rejects with
+   * HsmError.
+   */
   call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
     const deadlineMs = name === 'generateKeyPair' ? KEY_PAIR_DEADLINE_MS : undefined;
     return this.#link.call(name, request, deadlineMs) as Promise<ReplyOf<N>>;
@@ -84,7 +89,8 @@ async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOpt
     port: address.port,
     minVersion: 'TLSv1.3',
     ALPNProtocols: [ALPN],
-    // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent (protocol/chain.ts).
+    // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent
+    // (protocol/chain.ts).
     rejectUnauthorized: false,
   });
   const timer = setTimeout(() => socket.destroy(new Error('the handshake timed out')), deadlineMs);

@@ -1,4 +1,6 @@
-/** A customer's CA that signs one cluster. Its key is never stored, so it cannot certify an impostor later. */
+/**
+ * A customer's CA that signs one cluster. Its key is never stored, so it cannot certify an impostor later.
+ */
 import { X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';

@@ -20,15 +20,16 @@ import {
 /**
  * The identity that a client expects of an HSM.
  * - `anchor`: the customer's CA certificate (PEM).
- * - `allowLocked`: accept a locked HSM, in order to unlock it. Never send it passwords or plaintext, because its host
- *   can obtain its TLS key.
- * - `allowExpired`: accept certificates that are not valid now. The CA then vouches for nothing, so the caller MUST send
- *   nothing unless it has pinned the cluster's key.
- * - `clusterCertificate`: pins the cluster's certificate by fingerprint, because the CA may have signed others.
+ * - `allowLocked`: accept a locked HSM, in order to unlock it. Never send it passwords or plaintext, because
+ *   its host can obtain its TLS key.
+ * - `allowExpired`: accept certificates that are not valid now. The CA then vouches for nothing, so the
+ *   caller MUST send nothing unless it has pinned the cluster's key.
+ * - `clusterCertificate`: pins the cluster's certificate by fingerprint, because the CA may have signed
+ *   others.
  * - `family`: does the same by the fingerprint of that certificate's key, which a renewal keeps.
  * - `clusterKey`: pins the cluster's key by fingerprint, because its predecessors may have been copied.
- * - `identity`: the fingerprint (SHA-256 of the public key, hexadecimal) of an HSM that has no certificate yet, as
- *   reported by its host.
+ * - `identity`: the fingerprint (SHA-256 of the public key, hexadecimal) of an HSM that has no certificate
+ *   yet, as reported by its host.
  */
 export type Trust =
   | {
@@ -51,11 +52,16 @@ export interface HsmPeer {
   readonly isExpired: boolean;
   /** In PEM. All clusters of a family have the same key in it. Empty if only the identity is known. */
   readonly clusterCertificate: string;
-  /** Fingerprints of the cluster's key and its predecessors, newest first. Empty if only the identity is known. */
+  /**
+   * Fingerprints of the cluster's key and its predecessors, newest first. Empty if only the identity is
+   * known.
+   */
   readonly clusterKeys: readonly string[];
 }
 
-/** Returns the HSM's identity after a handshake. Throws `untrusted` unless its certificates satisfy `trust`. */
+/**
+ * Returns the HSM's identity after a handshake. Throws `untrusted` unless its certificates satisfy `trust`.
+ */
 export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   const chain = peerChain(socket);
   const [leaf] = chain;

@@ -1,6 +1,6 @@
 /**
- * Unlocks HSMs with an unlock code, which never leaves the client: an attacker who poses as an HSM learns at most the
- * storage key of that HSM.
+ * Unlocks HSMs with an unlock code, which never leaves the client: an attacker who poses as an HSM learns at
+ * most the storage key of that HSM.
  */
 import type { KeyObject } from 'node:crypto';
 import { type BackupHeader, isHeaderAuthentic, readBackupHeader } from '../backup/header.ts';
@@ -62,8 +62,9 @@ export async function proveUnlockCode(connection: HsmConnection, code: string): 
 export const publicKeyOfCode = (code: string): Buffer => publicUnlockKey(keyOf(code));
 
 /**
- * Unwraps the key in the superblock or backup header that a locked HSM sent. The MAC must prove that the key belongs to
- * that data; otherwise an impostor could have the client unwrap another HSM's key. Throws like `unlock`.
+ * Unwraps the key in the superblock or backup header that a locked HSM sent. The MAC must prove that the key
+ * belongs to that data; otherwise an impostor could have the client unwrap another HSM's key. Throws like
+ * `unlock`.
  */
 function openLocked(
   locked: Buffer,
@@ -87,7 +88,10 @@ function openLocked(
   return key;
 }
 
-/** Returns the key of a backup. Throws `wrong-credential` for a wrong code, and `untrusted` for an altered header. */
+/**
+ * Returns the key of a backup. Throws `wrong-credential` for a wrong code, and `untrusted` for an altered
+ * header.
+ */
 export const openBackupKey = (header: BackupHeader, code: string): KeyObject =>
   openHeader(header, keyOf(code));
 

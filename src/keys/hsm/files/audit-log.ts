@@ -1,7 +1,7 @@
 /**
- * The audit log file. Its hash chain is verified at startup, and each entry is durable before the request is answered.
- * Signatures are left to external readers, because verifying them here would take minutes. The chain suffices: an
- * attacker who edits the file cannot make it end in the hash recorded in the store.
+ * The audit log file. Its hash chain is verified at startup, and each entry is durable before the request is
+ * answered. Signatures are left to external readers, because verifying them here would take minutes. The
+ * chain suffices: an attacker who edits the file cannot make it end in the hash recorded in the store.
  */
 import { createHash, hash } from 'node:crypto';
 import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
@@ -25,11 +25,19 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
-/** Each purpose may add 1 MiB a day to the files if the disk is nearly full, or the account is at its limit. */
+/**
+ * Each purpose may add 1 MiB a day to the files if the disk is nearly full, or the account is at its limit.
+ */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
-/** The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other changes. */
+/**
+ * The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other
+ * changes.
+ */
 const MAX_GROWTH = RATION.burst / 4;
-/** These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the former. */
+/**
+ * These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the
+ * former.
+ */
 const REWRITING: readonly Opcode[] = [
   'REPLACE_UNLOCK_CODE',
   'REPLACE_CLUSTER_KEY',
@@ -38,8 +46,8 @@ const REWRITING: readonly Opcode[] = [
 ];
 
 /**
- * Each purpose has a ration of its own, so that neither new keys nor a stranger's wrong passwords can keep users from
- * logging in and revoking, or the server from making a backup.
+ * Each purpose has a ration of its own, so that neither new keys nor a stranger's wrong passwords can keep
+ * users from logging in and revoking, or the server from making a backup.
  */
 type Purpose = 'change' | 'revocation' | 'login' | 'count' | 'backup' | 'failure';
 /** Any other opcode is a change. */
@@ -75,7 +83,10 @@ export class AuditLog {
   #payer: Purpose = 'change';
   /** Pays for the whole growth of the keys' file. Its debt refuses only further rewrites. */
   readonly #rewrites = new TokenBucket(RATION);
-  /** Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was spent. */
+  /**
+   * Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was
+   * spent.
+   */
   #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
   #lines = 0;
   #end = 0;
@@ -119,16 +130,17 @@ export class AuditLog {
   }
 
   /**
-   * Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. The growth of
-   * the file of `keys` counts as well, because a change with one short entry can append all keys to it again.
+   * Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. The
+   * growth of the file of `keys` counts as well, because a change with one short entry can append all keys to
+   * it again.
    */
   setRationed(isRationed: boolean, keys: Pick<StoreFile, 'size'>): void {
     this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
   }
 
   /**
-   * Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. No ration
-   * applies if `isRare`, which means that a client cannot cause many such entries.
+   * Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it.
+   * No ration applies if `isRare`, which means that a client cannot cause many such entries.
    */
   write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}, isRare = needsNoKey(opcode)): number {
     if (this.#sign === undefined && !needsNoKey(opcode))
@@ -214,7 +226,9 @@ export class AuditLog {
   }
 }
 
-/** Every whole line, without its newline. The log grows for years, so it is read in parts. Throws `tampered`. */
+/**
+ * Every whole line, without its newline. The log grows for years, so it is read in parts. Throws `tampered`.
+ */
 function* linesOf(file: StoreFile): Generator<Buffer> {
   let rest: Buffer = Buffer.alloc(0);
   for (let offset = 0; ; ) {

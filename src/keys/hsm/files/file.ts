@@ -1,6 +1,6 @@
 /**
- * An HSM's file, accessed through an inherited descriptor. The host opened it with O_DSYNC, so writes are durable when
- * they return.
+ * An HSM's file, accessed through an inherited descriptor. The host opened it with O_DSYNC, so writes are
+ * durable when they return.
  */
 import { randomBytes } from 'node:crypto';
 import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * The log: a chain of encrypted records (docs/internals/formats/hsm-store.md, "Log"). Records are only appended. The one
- * exception: the record of a deleted key is overwritten.
+ * The log: a chain of encrypted records (docs/internals/formats/hsm-store.md, "Log"). Records are only
+ * appended. The one exception: the record of a deleted key is overwritten.
  */
 import { createSecretKey, type KeyObject, randomFillSync } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -33,11 +33,16 @@ export interface LogEnd {
 }
 export interface LogRecord {
   readonly ref: RecordRef;
-  /** Undefined if the record is zeroed. An attacker can zero records too, so the vault checks that it was erased. */
+  /**
+   * Undefined if the record is zeroed. An attacker can zero records too, so the vault checks that it was
+   * erased.
+   */
   readonly content: Buffer | undefined;
 }
 
-/** One chain of records. Each authenticates the previous record's tag, which prevents reordering and removal. */
+/**
+ * One chain of records. Each authenticates the previous record's tag, which prevents reordering and removal.
+ */
 export class Log {
   readonly #file: StoreFile;
   readonly #key: KeyObject;
@@ -68,8 +73,8 @@ export class Log {
   }
 
   /**
-   * Reads the chain, including records past the end stored in the superblock, which may have been written just before a
-   * kill. Calls `onRecord` with each record's number and tag. Throws `tampered`.
+   * Reads the chain, including records past the end stored in the superblock, which may have been written
+   * just before a kill. Calls `onRecord` with each record's number and tag. Throws `tampered`.
    */
   static read(
     file: StoreFile,

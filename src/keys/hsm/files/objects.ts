@@ -1,6 +1,7 @@
 /**
- * The objects in a store. Kinds below 128 are replicated to every member (docs/internals/formats/hsm-protocol.md, "Members"); the
- * others are local. Secrets are held as KeyObjects, and serialized only for the store, a member or a backup.
+ * The objects in a store. Kinds below 128 are replicated to every member
+ * (docs/internals/formats/hsm-protocol.md, "Members"); the others are local. Secrets are held as KeyObjects,
+ * and serialized only for the store, a member or a backup.
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import {
@@ -71,8 +72,9 @@ const material: Field<Material> = {
 };
 
 /**
- * `original`: in a copy, the handle of the first object of its lineage. The quorums are reserved for the number of
- * approvals that managing and using the key needs; this version writes 0, and refuses a key with other values.
+ * `original`: in a copy, the handle of the first object of its lineage. The quorums are reserved for the
+ * number of approvals that managing and using the key needs; this version writes 0, and refuses a key with
+ * other values.
  */
 const extensionFields = struct({
   attributes: template,
@@ -92,11 +94,15 @@ const trailing = <T>(field: Field<T>): OptionalField<T> => ({
 const extension = trailing(extensionFields);
 
 /**
- * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the identities
- * (fingerprints) of the HSMs that were connected at the last one, which may still have certificates from the former key.
+ * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the
+ * identities (fingerprints) of the HSMs that were connected at the last one, which may still have
+ * certificates from the former key.
  */
 const succession = trailing(struct({ certificates: text, members: list(text) }));
-/** The certificates that have replaced the first ones. An object with them MUST have a succession, even an empty one. */
+/**
+ * The certificates that have replaced the first ones. An object with them MUST have a succession, even an
+ * empty one.
+ */
 const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
 
 /** The numbers are part of the format. */
@@ -147,9 +153,15 @@ export const kinds = {
   share: { number: 6, value: struct({}) },
   /** Keyed by `<handle>/<hash of the wrapped bytes>`. Only keys/receipt-quota.ts removes one. */
   export: { number: 7, value: struct({ receipt: bytes }) },
-  /** One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was refused. */
+  /**
+   * One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was
+   * refused.
+   */
   device: { number: 8, value: struct({ name: text, pin: text }) },
-  /** Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's creation. */
+  /**
+   * Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's
+   * creation.
+   */
   attribute: { number: 9, value: struct({ value: bytes }) },
   /** Keyed by `<hash of key material>/<scope>/<name>` (keys/earlier-rules.ts). No longer written. */
   restriction: { number: 10, value: struct({}) },

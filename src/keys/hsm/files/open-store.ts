@@ -1,4 +1,7 @@
-/** Opens the store, and checks that nothing was altered and that it is not older than the host's rollback mark. */
+/**
+ * Opens the store, and checks that nothing was altered and that it is not older than the host's rollback
+ * mark.
+ */
 import type { KeyObject } from 'node:crypto';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { SealedBackup } from '../backup/backup.ts';
@@ -63,8 +66,8 @@ export function openWithHostSecret(wraps: readonly Wrap[], hostSecret: KeyObject
 }
 
 /**
- * Returns the bytes that a client needs to unlock the HSM: the header of the backup being restored, or else the
- * superblock. Throws `state` if there is neither.
+ * Returns the bytes that a client needs to unlock the HSM: the header of the backup being restored, or else
+ * the superblock. Throws `state` if there is neither.
  */
 export function lockedParts(backup: SealedBackup | undefined, facts: Superblock | undefined): Buffer {
   if (backup !== undefined) return backup.aad;
@@ -73,8 +76,8 @@ export function lockedParts(backup: SealedBackup | undefined, facts: Superblock 
 }
 
 /**
- * Whether the key belongs to the backup being restored, or else to the store. Unauthenticated clients can trigger this
- * check, so it costs only one MAC.
+ * Whether the key belongs to the backup being restored, or else to the store. Unauthenticated clients can
+ * trigger this check, so it costs only one MAC.
  */
 export function isKeyOf(
   backup: SealedBackup | undefined,

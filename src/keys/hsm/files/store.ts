@@ -17,7 +17,10 @@ export interface AuditHead {
 }
 export type Facts = Omit<Superblock, 'mac' | 'version' | 'generation' | 'log' | 'audit'>;
 
-/** Until `open` or `rewrite` provides the storage key, only the superblock can be read, and it is unauthenticated. */
+/**
+ * Until `open` or `rewrite` provides the storage key, only the superblock can be read, and it is
+ * unauthenticated.
+ */
 export class HsmStore {
   /** The files of log and slots, for the tamper watch. */
   readonly files: readonly [log: StoreFile, slotA: StoreFile, slotB: StoreFile];
@@ -60,7 +63,9 @@ export class HsmStore {
     return this.#log as Log;
   }
 
-  /** Throws `full` unless there is space for a whole change. To find out, it writes after the end of the log. */
+  /**
+   * Throws `full` unless there is space for a whole change. To find out, it writes after the end of the log.
+   */
   requireSpace(): void {
     this.files[0].requireSpace(CHANGE_SPACE);
   }
@@ -70,7 +75,10 @@ export class HsmStore {
     if (this.#log === undefined) throw new HsmError('state', 'the store is not open');
   }
 
-  /** Authenticates the store and returns its records. `onRecord` gets each one's number and tag. Throws `tampered`. */
+  /**
+   * Authenticates the store and returns its records. `onRecord` gets each one's number and tag. Throws
+   * `tampered`.
+   */
   open(storageKey: KeyObject, onRecord: (records: number, tag: Buffer) => void): readonly LogRecord[] {
     const block = this.#block;
     if (block === undefined || !isAuthentic(block, storageKey))
@@ -143,8 +151,8 @@ export class HsmStore {
   }
 
   /**
-   * Writes a new chain under a new storage key, which `wrapsOf` wraps, then overwrites the old one. Returns the
-   * positions of `contents` in their order.
+   * Writes a new chain under a new storage key, which `wrapsOf` wraps, then overwrites the old one. Returns
+   * the positions of `contents` in their order.
    */
   rewrite(
     facts: Omit<Facts, 'wraps'>,
@@ -162,8 +170,8 @@ export class HsmStore {
     try {
       this.#writeNext({ ...facts, version: SUPERBLOCK_VERSION, generation, wraps: wrapsOf(storageKey) });
     } catch (error) {
-      // The other slot still describes the old chain, so continue with its key, unless all keys were forgotten
-      // meanwhile.
+      // The other slot still describes the old chain, so continue with its key, unless all keys were
+      // forgotten meanwhile.
       if (this.#log === log) {
         this.#storageKey = before.storageKey;
         this.#log = before.log;

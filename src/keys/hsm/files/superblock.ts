@@ -1,4 +1,7 @@
-/** The superblock (docs/internals/formats/hsm-store.md): the metadata that is readable without the storage key. */
+/**
+ * The superblock (docs/internals/formats/hsm-store.md): the metadata that is readable without the storage
+ * key.
+ */
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import {
@@ -33,7 +36,10 @@ const superblock = struct({
   trustAnchor: text,
   /** Wraps of the storage key; `kind` indexes wrapKinds. */
   wraps: list(struct({ kind: u8, data: bytes })),
-  /** SHA-256 of the credentials that the wraps are for. If the cluster object has others, the store is rewritten. */
+  /**
+   * SHA-256 of the credentials that the wraps are for. If the cluster object has others, the store is
+   * rewritten.
+   */
   opensWith: bytes,
   log: struct({ start: u64, end: u64, records: u64, tag: bytes }),
   audit: struct({ sequence: u64, hash: text }),

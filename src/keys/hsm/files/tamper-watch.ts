@@ -1,7 +1,7 @@
 /**
- * Detects changes that another program makes to an HSM's files while its keys are in memory. Before each use and each
- * write it compares their ctime (keys/hsm/files/file.ts), and verifies all files if one differs. It also verifies the store once
- * a minute.
+ * Detects changes that another program makes to an HSM's files while its keys are in memory. Before each use
+ * and each write it compares their ctime (keys/hsm/files/file.ts), and verifies all files if one differs. It
+ * also verifies the store once a minute.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -46,7 +46,9 @@ export class TamperWatch {
     this.#watched = undefined;
   }
 
-  /** Verifies the files if any ctime has changed. Throws the error that `react` returns if they were altered. */
+  /**
+   * Verifies the files if any ctime has changed. Throws the error that `react` returns if they were altered.
+   */
   check(): void {
     const now = performance.now();
     if (now - this.#checkedAt < FRESH_MS) return;
@@ -54,7 +56,10 @@ export class TamperWatch {
     if (this.#files().some(({ touched }) => touched)) this.#verify();
   }
 
-  /** Stores where the audit log ends, so that a truncated one is detected even if nothing else was stored since. */
+  /**
+   * Stores where the audit log ends, so that a truncated one is detected even if nothing else was stored
+   * since.
+   */
   recordAuditEnd(): void {
     try {
       this.#watched?.store.recordAuditEnd();
@@ -100,8 +105,8 @@ export class TamperWatch {
 }
 
 /**
- * Returns the response to tampering that the tenant chose. If the superblock is not authenticated yet, that choice may
- * be forged, so the HSM only halts, which is reversible.
+ * Returns the response to tampering that the tenant chose. If the superblock is not authenticated yet, that
+ * choice may be forged, so the HSM only halts, which is reversible.
  */
 export function tamperAnswerFor(
   store: HsmStore,

@@ -39,7 +39,9 @@ interface StoredObject {
 
 const NOTHING = Buffer.alloc(0);
 
-/** Holds the objects by kind and id. Except for drafts, a change is written to the log before it is applied. */
+/**
+ * Holds the objects by kind and id. Except for drafts, a change is written to the log before it is applied.
+ */
 export class Vault {
   readonly hsmId: string;
   readonly store: HsmStore;
@@ -137,7 +139,9 @@ export class Vault {
     return this.#changes((meta) => meta.origin === this.hsmId && meta.sequence > sequence);
   }
 
-  /** Advances the replication positions to a peer's, skipping changes that were superseded and so never sent. */
+  /**
+   * Advances the replication positions to a peer's, skipping changes that were superseded and so never sent.
+   */
   advanceSequences(held: readonly { readonly origin: string; readonly sequence: number }[]): void {
     const news = held.filter(({ origin, sequence }) => sequence > this.sequence(origin));
     if (news.length === 0) return;
@@ -162,8 +166,8 @@ export class Vault {
   }
 
   /**
-   * Changes an object in memory only, to be stored by the next `rewrite`. Used when creating a store or replacing its
-   * storage key.
+   * Changes an object in memory only, to be stored by the next `rewrite`. Used when creating a store or
+   * replacing its storage key.
    */
   draft<K extends KindName>(kind: K, id: string, value: ValueOf<K>): void {
     const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
@@ -215,8 +219,9 @@ export class Vault {
   }
 
   /**
-   * Records which record will be overwritten, then overwrites it; after an interruption the next start repeats both.
-   * If the disk is full, the deletion is still valid, and a later change or the next start erases the key.
+   * Records which record will be overwritten, then overwrites it; after an interruption the next start
+   * repeats both. If the disk is full, the deletion is still valid, and a later change or the next start
+   * erases the key.
    */
   #erase(): void {
     try {
@@ -236,7 +241,10 @@ export class Vault {
     }
   }
 
-  /** Loads the stored replication positions. The records alone do not give them: superseded changes are missing. */
+  /**
+   * Loads the stored replication positions. The records alone do not give them: superseded changes are
+   * missing.
+   */
   #loadSequences(): void {
     const { clock = 0, held = [] } = this.get('sequences', 'held') ?? {};
     this.#clock = Math.max(this.#clock, clock);
@@ -251,7 +259,10 @@ export class Vault {
     if (this.#observe(made)) this.#setObject(made, readValue(made), ref);
   }
 
-  /** Advances the clock and the origin's position. Returns whether the change supersedes the object's last one. */
+  /**
+   * Advances the clock and the origin's position. Returns whether the change supersedes the object's last
+   * one.
+   */
   #observe(meta: StoredObject['meta']): boolean {
     this.#advanceSequence(meta.origin, meta.sequence);
     this.#clock = Math.max(this.#clock, meta.clock);

@@ -1,6 +1,7 @@
 /**
- * The keys of a cluster that stands in front of a device (docs/internals/decisions/pkcs11.md). The device generates and uses
- * them. The HSM stores their labels and the PIN, and reaches the device through a broker, which its host starts.
+ * The keys of a cluster that stands in front of a device (docs/internals/decisions/pkcs11.md). The device
+ * generates and uses them. The HSM stores their labels and the PIN, and reaches the device through a broker,
+ * which its host starts.
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -33,9 +34,15 @@ interface Connection {
 const CALL_MS = 3_000;
 const LOGIN_MS = 8_000;
 const PROBE_MS = 2_000;
-/** After a failed connection, calls fail at once for this long, so that a module that crashes is not loaded in a loop. */
+/**
+ * After a failed connection, calls fail at once for this long, so that a module that crashes is not loaded in
+ * a loop.
+ */
 const RETRY_MS = 500;
-/** Precedes plaintext and associated data, because some modules fail on empty ones (docs/internals/formats/hsm-protocol.md). */
+/**
+ * Precedes plaintext and associated data, because some modules fail on empty ones
+ * (docs/internals/formats/hsm-protocol.md).
+ */
 const HEADER = Buffer.from([0, 0, 0, 1]);
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 
@@ -56,7 +63,9 @@ export class DeviceClient {
     this.#hooks = hooks;
   }
 
-  /** Undefined if the cluster keeps its keys in software. Once a PIN was stored, the host cannot change that. */
+  /**
+   * Undefined if the cluster keeps its keys in software. Once a PIN was stored, the host cannot change that.
+   */
   get name(): string | undefined {
     return this.#stored?.name ?? this.#hooks.name;
   }
@@ -68,7 +77,10 @@ export class DeviceClient {
     return reason && `The device ${this.name} cannot be used: ${reason}`;
   }
 
-  /** Tries the PIN once, and stores it on all members if the token accepts it. Rejects with `wrong-credential` too. */
+  /**
+   * Tries the PIN once, and stores it on all members if the token accepts it. Rejects with `wrong-credential`
+   * too.
+   */
   async login(pin: string, user: string): Promise<void> {
     const { name } = this;
     const { vault, audit } = this.#hsm;
@@ -114,7 +126,10 @@ export class DeviceClient {
     }
   }
 
-  /** Rejects with `invalid-ciphertext` too. Copies its arguments before it returns. The caller erases the result. */
+  /**
+   * Rejects with `invalid-ciphertext` too. Copies its arguments before it returns. The caller erases the
+   * result.
+   */
   async decrypt({ label }: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
     const request = { label, sealed: Buffer.from(sealed), aad: withHeader(aad) };
     return (await this.#call('decrypt', request)).plaintext.subarray(HEADER.length);
@@ -202,7 +217,10 @@ export class DeviceClient {
     this.#connection = undefined;
   }
 
-  /** Devices lock or erase themselves after a few wrong PINs, so no member and no restart may try this one again. */
+  /**
+   * Devices lock or erase themselves after a few wrong PINs, so no member and no restart may try this one
+   * again.
+   */
   #discard(pin: string | undefined): void {
     const stored = this.#stored;
     if (this.#isClosed || stored === undefined || pin !== this.#pin) return;

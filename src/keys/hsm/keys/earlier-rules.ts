@@ -1,8 +1,9 @@
 /**
- * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes
- * them any more. They are converted when a key is read, so members and backups of both versions agree without a
- * migration. So a store that 0.3.0 has opened still has them, and without this its keys would lose their protection.
- * This cannot be in `convert/`, because only an unlocked HSM can read its store.
+ * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md,
+ * "Keys"). Nothing writes them any more. They are converted when a key is read, so members and backups of
+ * both versions agree without a migration. So a store that 0.3.0 has opened still has them, and without this
+ * its keys would lose their protection. This cannot be in `convert/`, because only an unlocked HSM can read
+ * its store.
  */
 import { createHash, type KeyObject } from 'node:crypto';
 import { TEMPORARY_KEY_SIZE } from '../../algorithms/key-wrap.ts';
@@ -23,8 +24,8 @@ const protections = [
 const ruleNames = [...keyUsages, 'rsa-aes'];
 
 /**
- * Returns the template that replaces the protection which a key required of the keys that it unwrapped or derived. The
- * rules of RSA keys are not converted, because any user could add one through the public key.
+ * Returns the template that replaces the protection which a key required of the keys that it unwrapped or
+ * derived. The rules of RSA keys are not converted, because any user could add one through the public key.
  */
 export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
   const material = secretOf(vault, key);
@@ -38,8 +39,8 @@ export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
 }
 
 /**
- * Whether the key may have lost a rule: it had one, or it can unwrap a key that had one. Every rule included a usage,
- * which no template replaces.
+ * Whether the key may have lost a rule: it had one, or it can unwrap a key that had one. Every rule included
+ * a usage, which no template replaces.
  */
 export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   const material = secretOf(vault, key);
@@ -48,13 +49,17 @@ export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   return hasRule(vault, material, 'key') || hasRule(vault, material, 'parent');
 }
 
-/** Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no mark. */
+/**
+ * Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no
+ * mark.
+ */
 export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
   vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
 
 /**
- * Whether `key` may be the temporary key of an earlier RSA-AES blob under `pair`. For the blob of a session key, which
- * may be a copy of a stored key, that commit marked only the pair. A key with rules of its own was a stored key.
+ * Whether `key` may be the temporary key of an earlier RSA-AES blob under `pair`. For the blob of a session
+ * key, which may be a copy of a stored key, that commit marked only the pair. A key with rules of its own was
+ * a stored key.
  */
 export const mayBeEarlierTemporaryKey = (vault: Vault, pair: KeyObject, key: KeyObject): boolean =>
   key.symmetricKeySize === TEMPORARY_KEY_SIZE &&

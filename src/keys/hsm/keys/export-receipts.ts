@@ -1,6 +1,6 @@
 /**
- * Receipts of exported keys, for the host. They contain no secret, so a zeroized HSM still returns them until its
- * process exits, in case the host has not read them yet.
+ * Receipts of exported keys, for the host. They contain no secret, so a zeroized HSM still returns them until
+ * its process exits, in case the host has not read them yet.
  */
 import type { Hsm } from '../operations/operation.ts';
 import { EXPORTS_PAGE } from '../protocol/host-messages.ts';

@@ -30,7 +30,10 @@ export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' |
 
 /** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
-  /** The material of session keys that were exported without a stored receipt. They MUST NOT become stored keys. */
+  /**
+   * The material of session keys that were exported without a stored receipt. They MUST NOT become stored
+   * keys.
+   */
   readonly leftUnrecorded = new WeakSet<Material>();
   readonly #hsm: UnlockedHsm;
   readonly #resolved = new WeakMap<Key, HsmObject>();
@@ -53,12 +56,17 @@ export class Keys {
     return key;
   }
 
-  /** Returns an object that the session may use. Throws `not-found` for any other, so as not to reveal that it exists. */
+  /**
+   * Returns an object that the session may use. Throws `not-found` for any other, so as not to reveal that it
+   * exists.
+   */
   visible(handle: string, session: Session): HsmObject {
     return session.objects.get(handle) ?? this.#stored(handle, session.user);
   }
 
-  /** Returns an object that the user owns. Throws `not-found`, or `not-allowed` if the user may only use it. */
+  /**
+   * Returns an object that the user owns. Throws `not-found`, or `not-allowed` if the user may only use it.
+   */
   owned(handle: string, session: Session): HsmObject {
     const key = this.visible(handle, session);
     if (key.owner !== session.user)
@@ -83,7 +91,9 @@ export class Keys {
     return [...this.allStored(), ...this.#hsm.parts.sessions.objects()];
   }
 
-  /** Returns the keys of all users and sessions that have this material, or are the other half of its pair. */
+  /**
+   * Returns the keys of all users and sessions that have this material, or are the other half of its pair.
+   */
   withMaterial(material: KeyObject): readonly HsmObject[] {
     const wanted = publicKeyOf(material);
     const candidates = [checkValue(material, CKK.AES), checkValue(material, CKK.GENERIC_SECRET)];
@@ -110,7 +120,9 @@ export class Keys {
     return this.#hsm.vault.get('attribute', `${handle}/${CKA.TRUSTED}`) !== undefined;
   }
 
-  /** Returns what is promised about a secret or private key. An attribute that was set later promises nothing. */
+  /**
+   * Returns what is promised about a secret or private key. An attribute that was set later promises nothing.
+   */
   protectionOf(key: HsmObject): KeyProtection {
     if (key.neverExtractable) return 'never-leaves';
     const first = this.#hsm.vault.get('key', key.extension?.original || key.handle)?.extension;
@@ -152,7 +164,10 @@ export class Keys {
     return this.#withPrefix('export', prefix).map(([, { receipt }]) => receipt);
   }
 
-  /** Returns the export receipts of all keys, including deleted ones, sorted by id. A removed receipt is empty. */
+  /**
+   * Returns the export receipts of all keys, including deleted ones, sorted by id. A removed receipt is
+   * empty.
+   */
   everyExport(): readonly { readonly id: string; readonly receipt: Uint8Array }[] {
     const { vault } = this.#hsm;
     return [
@@ -201,7 +216,10 @@ export class Keys {
     return [...this.#hsm.vault.entries(kind)].filter(([id]) => id.startsWith(prefix));
   }
 
-  /** "Public keys are visible to all" (CloudHSM user guide). So are certificates, unless either has CKA_PRIVATE. */
+  /**
+   * "Public keys are visible to all" (CloudHSM user guide). So are certificates, unless either has
+   * CKA_PRIVATE.
+   */
   #mayUse(key: HsmObject, user: string): boolean {
     if (key.owner === user) return true;
     if (
@@ -259,7 +277,9 @@ export function keyOf(owner: string, { usage, origin, ...rest }: NewKey): Key {
   };
 }
 
-/** PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for secret keys. Both halves of a pair have the same value. */
+/**
+ * PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for secret keys. Both halves of a pair have the same value.
+ */
 function checkValue(material: Material, keyType: number): Buffer {
   if (material.type === 'device' || material.type === 'none') return Buffer.alloc(0);
   if (material.type !== 'secret') {

@@ -1,7 +1,7 @@
 /**
- * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived key of its own,
- * so the number of messages is not limited. Data keys use AES-GCM with random IVs, which SP 800-38D, section 8.3,
- * limits to 2^32 messages a key.
+ * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived
+ * key of its own, so the number of messages is not limited. Data keys use AES-GCM with random IVs, which SP
+ * 800-38D, section 8.3, limits to 2^32 messages a key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -16,7 +16,9 @@ const random = new RandomPool();
 const SMALL = 4096;
 let memory = Buffer.alloc(64 * 1024);
 
-/** Returns an output buffer. Large ones share memory, because allocating them takes longer than encrypting. */
+/**
+ * Returns an output buffer. Large ones share memory, because allocating them takes longer than encrypting.
+ */
 function outputOf(size: number): Buffer {
   if (size <= SMALL) return Buffer.allocUnsafe(size);
   if (size > memory.length) memory = Buffer.alloc(size);

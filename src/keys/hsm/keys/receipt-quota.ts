@@ -1,8 +1,9 @@
 /**
- * Limits the stored receipts, because a cluster must fit into a backup. The room is divided in advance, so that users
- * cannot take it from each other: every stored key has room for its first two recipients, and the rest is split equally
- * among the crypto users. A user frees its quota by deleting keys. The evidence is moved rather than erased: a receipt
- * is removed only after the server has recorded it for the custody report, and the audit log gets its statement.
+ * Limits the stored receipts, because a cluster must fit into a backup. The room is divided in advance, so
+ * that users cannot take it from each other: every stored key has room for its first two recipients, and the
+ * rest is split equally among the crypto users. A user frees its quota by deleting keys. The evidence is
+ * moved rather than erased: a receipt is removed only after the server has recorded it for the custody
+ * report, and the audit log gets its statement.
  */
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -48,8 +49,9 @@ export class ReceiptQuota {
   }
 
   /**
-   * Whether to store the receipt of an export. Applications wrap session keys, or one key for one recipient, without end.
-   * Such receipts change no custody report, so only the first ones are stored. The audit log has them all.
+   * Whether to store the receipt of an export. Applications wrap session keys, or one key for one recipient,
+   * without end. Such receipts change no custody report, so only the first ones are stored. The audit log has
+   * them all.
    */
   isToStore(key: HsmObject, to: Recipient): boolean {
     const earlier = this.#keys.exports(receiptPrefix(key));
@@ -63,8 +65,8 @@ export class ReceiptQuota {
   }
 
   /**
-   * Throws `full`. Quotas can be overdrawn: they shrink when an administrator adds users, and the reserved receipts of a
-   * deleted key count until they are removed. So the totals are checked too.
+   * Throws `full`. Quotas can be overdrawn: they shrink when an administrator adds users, and the reserved
+   * receipts of a deleted key count until they are removed. So the totals are checked too.
    */
   requireRoom(key: HsmObject): void {
     const earlier = this.#keys.exports(receiptPrefix(key));
@@ -83,8 +85,9 @@ export class ReceiptQuota {
   }
 
   /**
-   * Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota. A session
-   * key does not keep the receipts of its deleted copies, or its user could overdraw the quota for as long as it likes.
+   * Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota.
+   * A session key does not keep the receipts of its deleted copies, or its user could overdraw the quota for
+   * as long as it likes.
    */
   removable(): ReadonlySet<string> {
     const { vault } = this.#hsm;

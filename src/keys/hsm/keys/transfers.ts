@@ -1,4 +1,7 @@
-/** Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a client. */
+/**
+ * Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a
+ * client.
+ */
 import { createHash, type KeyObject } from 'node:crypto';
 import { isTemporaryKey } from '../../algorithms/key-wrap.ts';
 import { CKM } from '../../pkcs11/constants.ts';
@@ -110,7 +113,8 @@ export async function wrap(
     throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
   const cipher = cipherFor(permitted, mechanism, 'WRAP');
   const key = inSoftware(object);
-  // The owner must not get a blob that the private half refuses, now or once an administrator trusts the pair.
+  // The owner must not get a blob that the private half refuses, now or once an administrator trusts the
+  // pair.
   const mayRefuse = (half: HsmObject) =>
     hasSecret(half) && (half.neverExtractable || imposesAttributes(parts, half));
   if (
@@ -135,9 +139,9 @@ export async function wrap(
 }
 
 /**
- * Returns the secret values of a key, or undefined if the user may not read them. A session key without a stored copy
- * needs no receipt if its client supplied it, or created it as readable: that equals asking for random bytes or a shared
- * secret.
+ * Returns the secret values of a key, or undefined if the user may not read them. A session key without a
+ * stored copy needs no receipt if its client supplied it, or created it as readable: that equals asking for
+ * random bytes or a shared secret.
  */
 export async function reveal(
   parts: Hsm,
@@ -210,6 +214,9 @@ export function unwrap(
 const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, key: KeyObject): boolean =>
   type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
 
-/** Any other unwrapping key yields the content of a whole blob as a readable key, so splitting the blob gains nothing. */
+/**
+ * Any other unwrapping key yields the content of a whole blob as a readable key, so splitting the blob gains
+ * nothing.
+ */
 const imposesAttributes = ({ keys }: Hsm, unwrapping: HsmObject): boolean =>
   nested(unwrapping.attributes, 'UNWRAP_TEMPLATE').size > 0 || keys.wasEverTrusted(unwrapping);

@@ -1,7 +1,7 @@
 /**
- * Counts the uses of each key on this HSM. The counts are in memory, and are written to the audit log at most once an
- * hour, when a key is deleted, and when the HSM stops. A kill loses at most the uses of one hour, and never more than
- * REPORT_USES.
+ * Counts the uses of each key on this HSM. The counts are in memory, and are written to the audit log at most
+ * once an hour, when a key is deleted, and when the HSM stops. A kill loses at most the uses of one hour, and
+ * never more than REPORT_USES.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -11,8 +11,8 @@ import { HsmError } from '../protocol/errors.ts';
 /** An HSM reads its whole log when it starts, so the log must stay short. */
 const REPORT_MS = 3_600_000;
 /**
- * A count is also written after this many uses, so that a kill loses only a small part of the 2^28 uses allowed to a
- * key with random IVs.
+ * A count is also written after this many uses, so that a kill loses only a small part of the 2^28 uses
+ * allowed to a key with random IVs.
  */
 const REPORT_USES = 1_000_000;
 

@@ -29,7 +29,9 @@ const DEADLINE_MS = 10_000;
 /** The sequence number of the last stored change from each originating HSM. */
 export type ReplicationPositions = readonly { readonly origin: string; readonly sequence: number }[];
 
-/** The other end of a link: the HSM that the host names, and the public key (SPKI) that it authenticated with. */
+/**
+ * The other end of a link: the HSM that the host names, and the public key (SPKI) that it authenticated with.
+ */
 export interface Sender {
   readonly hsmId: string;
   readonly identity: Buffer;
@@ -50,9 +52,14 @@ export interface PeerLinkHandlers {
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
   /** Changes that this HSM made after `sequence`. */
   madeSince(sequence: number): readonly Change[];
-  /** Resolves when the changes are stored; while joining, when they are in memory. Throws if a change is not valid. */
+  /**
+   * Resolves when the changes are stored; while joining, when they are in memory. Throws if a change is not
+   * valid.
+   */
   receive(changes: readonly Change[], from: Sender): Promise<void>;
-  /** The other end has sent every change that this HSM did not have. Throws `refused` if it is not a member. */
+  /**
+   * The other end has sent every change that this HSM did not have. Throws `refused` if it is not a member.
+   */
   caughtUp(held: ReplicationPositions, from: Sender): Promise<void>;
   /** The link is closed. */
   gone(from: Sender): void;
@@ -218,7 +225,10 @@ export class PeerLinks {
       .catch((error: Error) => link.close(error));
   }
 
-  /** Verifies the peer's first message and detects a rollback of this HSM. On an error the peer closes the link. */
+  /**
+   * Verifies the peer's first message and detects a rollback of this HSM. On an error the peer closes the
+   * link.
+   */
   #check(
     hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
     hsmId: string,
@@ -239,8 +249,8 @@ export class PeerLinks {
   }
 
   /**
-   * A change that fails closes the link at once, because later changes must not be applied without it. The member
-   * reconnects.
+   * A change that fails closes the link at once, because later changes must not be applied without it. The
+   * member reconnects.
    */
   #applyOrClose(peer: Peer, apply: () => Promise<void>): Promise<void> {
     try {
@@ -258,8 +268,8 @@ export class PeerLinks {
     try {
       return this.#handlers.caughtUp(held, peer);
     } finally {
-      // The other ends were told that this HSM has no cluster, and must now check which one it has joined. A hostile
-      // peer can cause an error after the join.
+      // The other ends were told that this HSM has no cluster, and must now check which one it has joined. A
+      // hostile peer can cause an error after the join.
       if (joining && !this.#handlers.joining())
         for (const other of [...this.#peers.values()]) if (other !== peer) other.link.close();
     }

@@ -1,4 +1,6 @@
-/** Replication with the other members: what this HSM sends of its state, and how it applies what they send. */
+/**
+ * Replication with the other members: what this HSM sends of its state, and how it applies what they send.
+ */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
 import { decodeValue, kinds } from '../files/objects.ts';
@@ -9,7 +11,10 @@ import { CHANGE_OVERHEAD } from '../protocol/peer-messages.ts';
 import type { HsmIds, UnlockedHsm } from '../unlocked-hsm.ts';
 import type { PeerLinkHandlers, Sender } from './peer-links.ts';
 
-/** The limit in bytes for all links together. It equals the maximum size of a log (keys/hsm/files/log.ts, MAX_CHAIN). */
+/**
+ * The limit in bytes for all links together. It equals the maximum size of a log (keys/hsm/files/log.ts,
+ * MAX_CHAIN).
+ */
 const MAX_INBOX = 256 * 1024 * 1024;
 
 export interface ReplicaHooks {
@@ -69,7 +74,8 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       } finally {
         hooks.received();
       }
-      // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as erased.
+      // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as
+      // erased.
       if (hsm.vault.unerased > before) throw new HsmError('full', 'the disk is too full to erase a key');
       return hsm.parts.flushMark();
     },
@@ -92,8 +98,8 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
 }
 
 /**
- * Throws `refused` if a change makes the cluster one that is not activated. Otherwise a hostile server could plant a
- * cluster of its own in a joining HSM, and the tenant would activate it as a new one.
+ * Throws `refused` if a change makes the cluster one that is not activated. Otherwise a hostile server could
+ * plant a cluster of its own in a joining HSM, and the tenant would activate it as a new one.
  */
 function requireActivated(changes: readonly Change[]): void {
   for (const { kind, removed, content } of changes)
@@ -109,7 +115,9 @@ function requireMember(changes: readonly Change[], { hsmId, identity }: Sender):
   throw new HsmError('refused', 'the sender is not a member of the cluster that it sent');
 }
 
-/** Buffers the changes that a joining HSM receives on each link. Verifying the sender requires all of them. */
+/**
+ * Buffers the changes that a joining HSM receives on each link. Verifying the sender requires all of them.
+ */
 export class JoinInbox {
   readonly #byLink = new Map<object, Change[]>();
   #size = 0;

@@ -27,7 +27,10 @@ export const attributeError = (code: HsmErrorCode, name: AttributeName, problem:
 export const isSame = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
   a !== undefined && Buffer.compare(a, b) === 0;
 
-/** Validates a client's template. The values alias it. Throws `attribute-type`, `attribute-value`, `template-inconsistent`. */
+/**
+ * Validates a client's template. The values alias it. Throws `attribute-type`, `attribute-value`,
+ * `template-inconsistent`.
+ */
 export function parseTemplate(template: Template, isNested = false): Map<AttributeName, Uint8Array> {
   requireSize(template);
   const parsed = new Map<AttributeName, Uint8Array>();
@@ -73,7 +76,10 @@ function isWellFormed(name: AttributeName, value: Uint8Array, isNested: boolean)
 
 export const textOf = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();
 
-/** Converts a template that was validated before. Throws `state` for an attribute that this version does not know. */
+/**
+ * Converts a template that was validated before. Throws `state` for an attribute that this version does not
+ * know.
+ */
 export const fromTemplate = (template: Template): Attributes =>
   new Map(
     template.map(({ type, value }) => {
@@ -109,7 +115,10 @@ export const nested = (
   name: 'WRAP_TEMPLATE' | 'UNWRAP_TEMPLATE' | 'DERIVE_TEMPLATE',
 ): Attributes => fromTemplate(decodeTemplate(attributes.get(name) ?? new Uint8Array()));
 
-/** Adds the attributes that a key imposes on the keys that it unwraps or derives. Throws `template-inconsistent`. */
+/**
+ * Adds the attributes that a key imposes on the keys that it unwraps or derives. Throws
+ * `template-inconsistent`.
+ */
 export function impose(given: Map<AttributeName, Uint8Array>, imposed: Attributes): void {
   for (const [name, value] of imposed) {
     if (!isSame(given.get(name) ?? value, value))

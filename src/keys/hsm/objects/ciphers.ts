@@ -81,8 +81,9 @@ function rsa({ scheme, key }: Permitted, mechanism: Mechanism): Cipher {
 }
 
 /**
- * RSAES-PKCS1-v1_5 with implicit rejection (draft-irtf-cfrg-rsa-guidance): wrong padding gives a plaintext that is
- * derived from the key and the ciphertext, so that no error reveals it. Node refuses this padding if its OpenSSL lacks that.
+ * RSAES-PKCS1-v1_5 with implicit rejection (draft-irtf-cfrg-rsa-guidance): wrong padding gives a plaintext
+ * that is derived from the key and the ciphertext, so that no error reveals it. Node refuses this padding if
+ * its OpenSSL lacks that.
  */
 function pkcs1({ key }: Permitted): Cipher {
   const size = modulusSize(key);

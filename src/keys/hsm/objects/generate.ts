@@ -32,7 +32,10 @@ export function generateOnCurve(keyType: number, given: Attributes): KeyObject {
   ).privateKey;
 }
 
-/** Generates RSA keys on the thread pool, one at a time, so that logins and the main thread keep their share of the CPU. */
+/**
+ * Generates RSA keys on the thread pool, one at a time, so that logins and the main thread keep their share
+ * of the CPU.
+ */
 export class RsaGenerator {
   readonly #isKeyStoreBusy: () => boolean;
   #last: Promise<unknown> = Promise.resolve();
@@ -42,7 +45,10 @@ export class RsaGenerator {
     this.#isKeyStoreBusy = isKeyStoreBusy;
   }
 
-  /** Resolves with the private key. `requireWanted` throws if the caller has left. Throws `key-size`, `attribute-value`, `busy`. */
+  /**
+   * Resolves with the private key. `requireWanted` throws if the caller has left. Throws `key-size`,
+   * `attribute-value`, `busy`.
+   */
   generate(given: Attributes, requireWanted: () => void): Promise<KeyObject> {
     const modulusLength = numberOf(given, 'MODULUS_BITS');
     const exponent = given.has('PUBLIC_EXPONENT')

@@ -1,4 +1,7 @@
-/** Converts between key material and the attributes that describe it (PKCS #11 v3.1, sections 6.1, 6.3, 6.8 and 6.10). */
+/**
+ * Converts between key material and the attributes that describe it (PKCS #11 v3.1, sections 6.1, 6.3, 6.8
+ * and 6.10).
+ */
 import {
   createPrivateKey,
   createPublicKey,
@@ -116,7 +119,10 @@ export function importSecret(keyType: number, value: Uint8Array): KeyObject {
   return createSecretKey(value);
 }
 
-/** Builds a public or private key from its attributes. Throws `template-incomplete`, `attribute-value`, `curve`. */
+/**
+ * Builds a public or private key from its attributes. Throws `template-incomplete`, `attribute-value`,
+ * `curve`.
+ */
 export function importAsymmetric(type: 'public' | 'private', keyType: number, given: Attributes): KeyObject {
   if (keyType === CKK.RSA) return importRsa(type, given);
   if (keyType !== CKK.EC && keyType !== CKK.EC_EDWARDS) throw invalid('type of a key pair');
@@ -127,7 +133,10 @@ export function importAsymmetric(type: 'public' | 'private', keyType: number, gi
   return key;
 }
 
-/** Parses an unwrapped private key, which gets the same checks as one in clear. Returns undefined if it is invalid. */
+/**
+ * Parses an unwrapped private key, which gets the same checks as one in clear. Returns undefined if it is
+ * invalid.
+ */
 export function importPkcs8(keyType: number, der: Buffer): KeyObject | undefined {
   try {
     const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });

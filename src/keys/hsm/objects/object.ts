@@ -1,6 +1,7 @@
 /**
- * An object as its users see it: the stored record, the defaults of its class, and the attributes that were changed
- * later. Records omit defaults, so the defaults are part of the format (docs/internals/formats/hsm-store.md, "Keys").
+ * An object as its users see it: the stored record, the defaults of its class, and the attributes that were
+ * changed later. Records omit defaults, so the defaults are part of the format
+ * (docs/internals/formats/hsm-store.md, "Keys").
  */
 import { CKK, CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key } from '../files/objects.ts';

@@ -88,11 +88,17 @@ export interface NewObject {
   readonly owner: string;
   readonly origin: KeyOrigin;
   readonly material: Material;
-  /** Without the components of the material. A secret key MUST have CKA_KEY_TYPE, and an object without material CKA_CLASS. */
+  /**
+   * Without the components of the material. A secret key MUST have CKA_KEY_TYPE, and an object without
+   * material CKA_CLASS.
+   */
   readonly given: Attributes;
 }
 
-/** Builds the record of a new object. Throws `attribute-type`, `attribute-value`, `attribute-read-only`, `template-inconsistent`. */
+/**
+ * Builds the record of a new object. Throws `attribute-type`, `attribute-value`, `attribute-read-only`,
+ * `template-inconsistent`.
+ */
 export function newRecord({ owner, origin, material, given }: NewObject): Key {
   const isPublic = material.type === 'public' || material.type === 'none';
   const stored = new Map(given);
@@ -120,8 +126,9 @@ export function newRecord({ owner, origin, material, given }: NewObject): Key {
 }
 
 /**
- * Throws `template-inconsistent` unless a new key is as the template of its parent says. If the template describes a
- * wrapping key, the caller must not add a function such as CKA_DECRYPT, which would open everything wrapped under it.
+ * Throws `template-inconsistent` unless a new key is as the template of its parent says. If the template
+ * describes a wrapping key, the caller must not add a function such as CKA_DECRYPT, which would open
+ * everything wrapped under it.
  */
 export function requireImposed(object: HsmObject, imposed: Attributes): void {
   const differing = [...imposed].find(([name, value]) => !isSame(object.attributes.get(name), value));
@@ -206,7 +213,10 @@ export interface Permitted extends MechanismRow {
   readonly key: KeyObject;
 }
 
-/** Decides whether a key may be used with a mechanism. Throws `mechanism`, `mechanism-parameter`, `key-type`, `key-usage`. */
+/**
+ * Decides whether a key may be used with a mechanism. Throws `mechanism`, `mechanism-parameter`, `key-type`,
+ * `key-usage`.
+ */
 export function permit(object: HsmObject, use: KeyFunction, mechanism: Mechanism): Permitted {
   const row = mechanismFor(mechanism, use);
   requireFunction(object, use, mechanism.type);
@@ -245,7 +255,8 @@ export function requireFunction(object: HsmObject, use: KeyFunction, type: numbe
       'a key that was created to encrypt, decrypt, sign or derive never wraps or unwraps',
     );
   const allowed = attributes.get('ALLOWED_MECHANISMS') ?? new Uint8Array();
-  // PKCS #1 v1.5 decryption is safe only if the application does not reveal what it decrypted, so a key must ask for it.
+  // PKCS #1 v1.5 decryption is safe only if the application does not reveal what it decrypted, so a key must
+  // ask for it.
   const isOptIn = use === 'DECRYPT' && type === CKM.RSA_PKCS;
   if ((allowed.length > 0 || isOptIn) && !hasMechanism(allowed, type))
     throw new HsmError('mechanism', 'the mechanism is not in CKA_ALLOWED_MECHANISMS of the key');

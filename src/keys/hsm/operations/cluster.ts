@@ -36,9 +36,9 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
   const { hsmId } = hsm.parts.ids;
 
   /**
-   * Changes the cluster object, then the store. After an interruption between the two, the next start rewrites the
-   * store. Callers MUST require all members: the object is replaced whole, so an outdated one would bring back a former
-   * key, unlock code or mode.
+   * Changes the cluster object, then the store. After an interruption between the two, the next start
+   * rewrites the store. Callers MUST require all members: the object is replaced whole, so an outdated one
+   * would bring back a former key, unlock code or mode.
    */
   const change = (changed: Partial<ValueOf<'cluster'>>): Promise<readonly string[]> => {
     const before = hsm.cluster;
@@ -75,7 +75,8 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       hsm.requireAllMembers();
       audit.write('REPLACE_UNLOCK_CODE', { user });
       const { code, unlockKey } = newUnlockCode();
-      // If an earlier replacement is still unconfirmed, keep the last confirmed code valid instead of that one.
+      // If an earlier replacement is still unconfirmed, keep the last confirmed code valid instead of that
+      // one.
       const former = hsm.cluster.formerUnlockKey;
       await change({ unlockKey, formerUnlockKey: former.length > 0 ? former : hsm.cluster.unlockKey });
       return { unlockCode: code };

@@ -1,4 +1,6 @@
-/** The handlers that list, share and delete keys, and the short forms for AES-256 keys, which key stores use. */
+/**
+ * The handlers that list, share and delete keys, and the short forms for AES-256 keys, which key stores use.
+ */
 import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../../base/crypto/public-key.ts';
 import { CKA } from '../../pkcs11/constants.ts';
@@ -180,8 +182,8 @@ export function keyOperations(parts: Hsm): Operations<Names> {
     },
 
     listExports({ handle }, session) {
-      // Receipts may stay after the key is deleted. Its owner is unknown then, and they contain no secret, so any user
-      // may read them.
+      // Receipts may stay after the key is deleted. Its owner is unknown then, and they contain no secret, so
+      // any user may read them.
       const exists = session.objects.has(handle) || vault.get('key', handle) !== undefined;
       return { receipts: keys.exports(receiptPrefix(exists ? keys.owned(handle, session) : { handle })) };
     },

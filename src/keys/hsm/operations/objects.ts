@@ -48,7 +48,10 @@ type Names =
 export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Names> {
   const { hsm, keys } = parts;
 
-  /** Each attribute is an object of its own in the vault, so concurrent changes on two members cannot undo each other. */
+  /**
+   * Each attribute is an object of its own in the vault, so concurrent changes on two members cannot undo
+   * each other.
+   */
   const storeChanges = async (user: string, objects: readonly (readonly [HsmObject, Attributes])[]) => {
     hsm.requireAllMembers();
     hsm.vault.store.requireSpace();

@@ -22,7 +22,9 @@ export type Operations<N extends MessageName> = {
   readonly [K in N]: (request: RequestOf<K>, session: Session) => ReplyOf<K> | Promise<ReplyOf<K>>;
 };
 
-/** The audit opcode for each refused message. Successful operations write their own entry before any change. */
+/**
+ * The audit opcode for each refused message. Successful operations write their own entry before any change.
+ */
 export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   createUser: 'CREATE_USER',
   deleteUser: 'DELETE_USER',
@@ -58,8 +60,8 @@ export const keyStoreMessages: readonly MessageName[] = [
 ];
 
 /**
- * Removals are allowed on a full disk if their audit entry still fits. Everything else needs space for a whole
- * change.
+ * Removals are allowed on a full disk if their audit entry still fits. Everything else needs space for a
+ * whole change.
  */
 export const removals: readonly Opcode[] = [
   'DELETE_USER',

@@ -1,4 +1,7 @@
-/** Encryption and decryption, as called by custom key stores. Uses are counted instead of audited individually. */
+/**
+ * Encryption and decryption, as called by custom key stores. Uses are counted instead of audited
+ * individually.
+ */
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
 import { andThen, type MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import { CKM } from '../../pkcs11/constants.ts';
@@ -33,8 +36,9 @@ const MAX_RANDOM_IVS = 2 ** 28;
 const NOTHING = Buffer.alloc(0);
 
 /**
- * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers are reused
- * between calls. With keys in a device they MUST copy the bytes of a request that they need after their first step.
+ * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers
+ * are reused between calls. With keys in a device they MUST copy the bytes of a request that they need after
+ * their first step.
  */
 export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const { uses } = hsm;

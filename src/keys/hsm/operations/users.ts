@@ -45,7 +45,8 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
       users.requireQuota();
       audit.write('CREATE_USER', { user: session.user, details: { name: user, role: chosen } });
       await hsm.commit(() => {
-        // Shares can outlive a user if its deletion was interrupted, or if another member added one concurrently.
+        // Shares can outlive a user if its deletion was interrupted, or if another member added one
+        // concurrently.
         removeShares(user);
         vault.put('user', user, made);
       });

@@ -1,6 +1,6 @@
 /**
- * The attributes of objects (PKCS #11 v3.1, section 4), as they are sent and stored. A value is encoded by the kind of
- * its attribute:
+ * The attributes of objects (PKCS #11 v3.1, section 4), as they are sent and stored. A value is encoded by
+ * the kind of its attribute:
  * - `flag`: one byte, 0 or 1.
  * - `number`: 8 bytes, big-endian. All bits are set for CK_UNAVAILABLE_INFORMATION.
  * - `numbers`: several such numbers.

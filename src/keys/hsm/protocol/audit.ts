@@ -1,7 +1,7 @@
 /**
- * The audit log of an HSM (docs/internals/formats/hsm-store.md, "Audit log"). Each line has canonical JSON, a tab and a
- * signature, and the JSON has the hash of the line before it. The HSM's identity key signs. An HSM without keys
- * (locked, zeroized) writes `-`: the next signature covers such lines through the hash chain.
+ * The audit log of an HSM (docs/internals/formats/hsm-store.md, "Audit log"). Each line has canonical JSON, a
+ * tab and a signature, and the JSON has the hash of the line before it. The HSM's identity key signs. An HSM
+ * without keys (locked, zeroized) writes `-`: the next signature covers such lines through the hash chain.
  */
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -107,8 +107,8 @@ export type AuditProblem = { readonly at: number; readonly problem: 'form' | 'ga
 
 /**
  * Verifies consecutive lines, starting anywhere in the log, and returns the entries before the first problem.
- * `identity` (SPKI, DER) is the HSM's key at the first line; signatures are checked only once a key is known. An
- * IDENTITY entry announces the key that signs it and all later entries.
+ * `identity` (SPKI, DER) is the HSM's key at the first line; signatures are checked only once a key is known.
+ * An IDENTITY entry announces the key that signs it and all later entries.
  */
 export function checkAudit(
   lines: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device (link.ts). Keys
- * are named by their labels in the token. Every failure of the device is the error `device`.
+ * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device
+ * (link.ts). Keys are named by their labels in the token. Every failure of the device is the error `device`.
  */
 import { bytes, flag, list, struct, text, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';

@@ -1,9 +1,9 @@
 /**
  * The certificate chain of an HSM: the cluster's key issued its certificate, and the customer's CA signed the
- * cluster's ("Initialize the cluster", CloudHSM user guide). `openssl x509 -req` creates the cluster's certificate
- * without CA extensions, so path validation by RFC 5280 would refuse it, and both links are checked here. Subject of
- * an HSM's certificate: CN = HSM, O = cluster, OU = use. Between the two is a certificate for each replacement of the
- * cluster's key, issued by the key before it.
+ * cluster's ("Initialize the cluster", CloudHSM user guide). `openssl x509 -req` creates the cluster's
+ * certificate without CA extensions, so path validation by RFC 5280 would refuse it, and both links are
+ * checked here. Subject of an HSM's certificate: CN = HSM, O = cluster, OU = use. Between the two is a
+ * certificate for each replacement of the cluster's key, issued by the key before it.
  */
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -14,10 +14,14 @@ export const CLUSTER_ORGANIZATION = 'Lockholm HSM cluster';
 
 /** OU in the certificate of a cluster key that replaced another. */
 export const CLUSTER_KEY_UNIT = 'cluster-key';
-/** Including the one at activation. Every receipt has the whole chain, and 100 receipts must fit into a frame. */
+/**
+ * Including the one at activation. Every receipt has the whole chain, and 100 receipts must fit into a frame.
+ */
 export const MAX_KEY_REPLACEMENTS = 6;
 
-/** `active`: only an unlocked HSM has the key. `locked`: a locked HSM has it too, and uses it to be unlocked. */
+/**
+ * `active`: only an unlocked HSM has the key. `locked`: a locked HSM has it too, and uses it to be unlocked.
+ */
 export type CertificateUse = 'active' | 'locked';
 
 export interface HsmCertificate {
@@ -26,7 +30,10 @@ export interface HsmCertificate {
   readonly use: CertificateUse;
   /** The fingerprints of the key that issued it and of that key's predecessors, newest first. */
   readonly clusterKeys: readonly string[];
-  /** The `renewalHash` of the certificates that an administrator has installed. Undefined while the first ones apply. */
+  /**
+   * The `renewalHash` of the certificates that an administrator has installed. Undefined while the first ones
+   * apply.
+   */
   readonly renewal: string | undefined;
 }
 
@@ -42,9 +49,9 @@ export const IS_LOCKED = 'the HSM is locked';
 export const NOT_VALID_NOW = 'the certificate of the cluster, or of its CA, has expired or is not valid yet';
 
 /**
- * Verifies the chain, or throws `untrusted`. This proves only that the HSM belongs to one of the customer's clusters.
- * To require a specific cluster, also compare the certificate's fingerprint, and call `requireClusterKey`. `shown` is
- * the HSM's certificate, then those of replaced cluster keys, newest first.
+ * Verifies the chain, or throws `untrusted`. This proves only that the HSM belongs to one of the customer's
+ * clusters. To require a specific cluster, also compare the certificate's fingerprint, and call
+ * `requireClusterKey`. `shown` is the HSM's certificate, then those of replaced cluster keys, newest first.
  */
 export function checkChain(
   shown: readonly X509Certificate[],
@@ -65,8 +72,8 @@ export function requireAnchor(cluster: X509Certificate, anchor: X509Certificate)
 }
 
 /**
- * Verifies the part of the chain that the cluster has signed, or throws `untrusted`. It checks no dates and no CA, so
- * the caller MUST know the cluster's key by other means, or check both itself.
+ * Verifies the part of the chain that the cluster has signed, or throws `untrusted`. It checks no dates and
+ * no CA, so the caller MUST know the cluster's key by other means, or check both itself.
  */
 export function checkIssuer(shown: readonly X509Certificate[], cluster: X509Certificate): HsmCertificate {
   const [hsm, ...keys] = shown;
@@ -85,7 +92,10 @@ export function checkIssuer(shown: readonly X509Certificate[], cluster: X509Cert
   return { hsmId, clusterId, use, clusterKeys, renewal: renewalIn(hsm) };
 }
 
-/** The dates in the certificates of cluster keys do not count: their issuers are destroyed, and cannot renew them. */
+/**
+ * The dates in the certificates of cluster keys do not count: their issuers are destroyed, and cannot renew
+ * them.
+ */
 export const isValidChain = (
   shown: readonly X509Certificate[],
   cluster: X509Certificate,
@@ -93,7 +103,10 @@ export const isValidChain = (
   now: number,
 ): boolean => [...shown.slice(0, 1), cluster, anchor].every((each) => isValid(each, now));
 
-/** An HSM's certificate has this hash in its subject, so that its host cannot report a renewal of its own making. */
+/**
+ * An HSM's certificate has this hash in its subject, so that its host cannot report a renewal of its own
+ * making.
+ */
 export const renewalHash = ({ certificate, trustAnchor }: Certification): string =>
   createHash('sha256')
     .update(parseCertificate(certificate).raw)
@@ -106,13 +119,16 @@ export const renewalIn = (hsm: X509Certificate): string | undefined => subjectOf
 export const expiryOf = ({ certificate, trustAnchor }: Certification): number =>
   Math.min(...[certificate, trustAnchor].map((pem) => Date.parse(parseCertificate(pem).validTo)));
 
-/** The fingerprint of a certificate's key. That of a cluster's certificate names the family, also after a renewal. */
+/**
+ * The fingerprint of a certificate's key. That of a cluster's certificate names the family, also after a
+ * renewal.
+ */
 export const keyFingerprintOf = (certificate: X509Certificate): string =>
   identityFingerprint(spkiOf(certificate));
 
 /**
- * Whether `key` signed the last certificate, and each other one is signed by the next. Only cluster keys may sign,
- * because a host can obtain the key of a locked HSM.
+ * Whether `key` signed the last certificate, and each other one is signed by the next. Only cluster keys may
+ * sign, because a host can obtain the key of a locked HSM.
  */
 export const isUnder = (chain: readonly X509Certificate[], key: KeyObject): boolean =>
   chain.every(
@@ -150,7 +166,10 @@ export const splitChain = (pem: string): readonly string[] =>
 /** Like `parseCertificate`, for concatenated ones. */
 export const parseChain = (pem: string): readonly X509Certificate[] => splitChain(pem).map(parseCertificate);
 
-/** Whether this is a cluster's certificate. Other certificates from the customer's CA must not vouch for an HSM. */
+/**
+ * Whether this is a cluster's certificate. Other certificates from the customer's CA must not vouch for an
+ * HSM.
+ */
 export const isOfCluster = (certificate: X509Certificate): boolean =>
   subjectOf(certificate).get('O') === CLUSTER_ORGANIZATION;
 

@@ -66,7 +66,10 @@ export const hsmErrorCodes = [
  */
 export type HsmErrorCode = (typeof hsmErrorCodes)[number] | 'unavailable' | 'untrusted';
 
-/** The return value of PKCS #11 for each code. For the key of an operation, `not-found` is CKR_KEY_HANDLE_INVALID. */
+/**
+ * The return value of PKCS #11 for each code. For the key of an operation, `not-found` is
+ * CKR_KEY_HANDLE_INVALID.
+ */
 export const pkcs11Results: Readonly<Record<HsmErrorCode, keyof typeof results>> = {
   state: 'CKR_DEVICE_ERROR',
   'not-allowed': 'CKR_ACTION_PROHIBITED',
@@ -107,12 +110,16 @@ export const pkcs11Results: Readonly<Record<HsmErrorCode, keyof typeof results>>
   'signature-length': 'CKR_SIGNATURE_LEN_RANGE',
 };
 
-/** An expected failure. Its code and message are sent to the caller, so the message MUST NOT contain secrets. */
+/**
+ * An expected failure. Its code and message are sent to the caller, so the message MUST NOT contain secrets.
+ */
 export class HsmError extends CodedError<HsmErrorCode> {
   override readonly name = 'HsmError';
 }
 
-/** The free bytes required before a change: more than it needs on this HSM, the other members and the host. */
+/**
+ * The free bytes required before a change: more than it needs on this HSM, the other members and the host.
+ */
 export const CHANGE_SPACE = 64 * 1024;
 
 /** The message of `not-allowed` on a connection that has no login, or whose login the HSM has ended. */

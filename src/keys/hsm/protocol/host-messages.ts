@@ -1,6 +1,6 @@
 /**
- * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message contains
- * a key in clear; the key of a backup is wrapped like the storage key.
+ * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message
+ * contains a key in clear; the key of a backup is wrapped like the storage key.
  */
 import {
   bytes,
@@ -49,8 +49,10 @@ export const toHsm = {
   /**
    * The first message, sent once.
    * - `bootstrap` indexes bootstraps. `mode` applies to the first HSM of a cluster.
-   * - `mark`: this HSM's last rollback mark, with `records` 0 if there is none. If its store is older, the HSM halts.
-   * - `others`: `changes` from the other members' marks. This HSM is `behind` until it has received that many.
+   * - `mark`: this HSM's last rollback mark, with `records` 0 if there is none. If its store is older, the
+   *   HSM halts.
+   * - `others`: `changes` from the other members' marks. This HSM is `behind` until it has received that
+   *   many.
    * - `device`: the name of the device that holds the cluster's keys.
    */
   start: define(
@@ -67,10 +69,10 @@ export const toHsm = {
     empty,
   ),
   /**
-   * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`: the
-   * HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including this HSM.
-   * `exports`: how often keys were wrapped out, plus the keys that `unwrapped` lists and the receipts that await
-   * `exportsRecorded`.
+   * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`:
+   * the HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including
+   * this HSM. `exports`: how often keys were wrapped out, plus the keys that `unwrapped` lists and the
+   * receipts that await `exportsRecorded`.
    */
   describe: define(
     2,
@@ -97,7 +99,10 @@ export const toHsm = {
       audit: auditHead,
     }),
   ),
-  /** Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed it. */
+  /**
+   * Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed
+   * it.
+   */
   initialize: define(3, struct({ certificate: text, trustAnchor: text }), empty),
   /** Approves a joining member instead of an administrator. Allowed in unattended mode only. */
   approveMember: define(4, struct({ hsmId: text, identity: bytes }), empty),
@@ -109,25 +114,34 @@ export const toHsm = {
   backup: define(7, empty, struct({ size: u32, sha256: bytes, keys: u32 })),
   readBackup: define(8, struct({ offset: u32, length: u32 }), struct({ part: bytes })),
   /**
-   * Allowed in state `restoring`: the parts in order, then `restore`. `refused` if it is not a backup of the same
-   * family of clusters.
+   * Allowed in state `restoring`: the parts in order, then `restore`. `refused` if it is not a backup of the
+   * same family of clusters.
    */
   writeBackup: define(9, struct({ part: bytes }), empty),
   restore: define(10, struct({ clusterCertificate: text }), empty),
   /** Lines of the audit log, as for clients. */
   readAudit: define(11, struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
   /**
-   * Receipts of all exported keys, also of deleted ones: at most 100, in the order of ids, after the id `after`. They
-   * contain no secret. An erased HSM returns them until its process ends. One that was removed to free a quota is empty.
+   * Receipts of all exported keys, also of deleted ones: at most 100, in the order of ids, after the id
+   * `after`. They contain no secret. An erased HSM returns them until its process ends. One that was removed
+   * to free a quota is empty.
    */
   exports: define(13, struct({ after: text }), exportList),
-  /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */
+  /**
+   * Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`.
+   */
   unwrapped: define(14, struct({ after: text }), unwrappedList),
-  /** The server has durably recorded these receipts, so the HSM may remove those of deleted keys to free a quota. */
+  /**
+   * The server has durably recorded these receipts, so the HSM may remove those of deleted keys to free a
+   * quota.
+   */
   exportsRecorded: define(15, struct({ ids: list(text) }), empty),
   /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
   recheckOthers: define(20, struct({ others }), empty),
-  /** While the disk or the account is out of space, the audit log may grow only by a daily allowance. That bounds all files. */
+  /**
+   * While the disk or the account is out of space, the audit log may grow only by a daily allowance. That
+   * bounds all files.
+   */
   setDiskLow: define(21, struct({ isLow: flag }), empty),
   /** While clients are paused, the HSM has no connection with one, so it acknowledges no change. */
   pauseClients: define(22, struct({ isPaused: flag }), empty),
@@ -138,12 +152,15 @@ export const toHsm = {
 /** Requests of the HSM. */
 export const toHost = {
   /**
-   * The host MUST store the mark durably before it replies, and send it with the next `start`. The HSM acknowledges a
-   * change only after this reply.
+   * The host MUST store the mark durably before it replies, and send it with the next `start`. The HSM
+   * acknowledges a change only after this reply.
    */
   mark: define(1, struct({ ...position, changes: u64 }), empty),
   /** The HSM has entered another state; `describe` has the details. */
   changed: define(2, struct({ state: u8 }), empty),
-  /** Requests a socket to the broker of the cluster's device, which arrives over IPC. Fails as `device` if there is none. */
+  /**
+   * Requests a socket to the broker of the cluster's device, which arrives over IPC. Fails as `device` if
+   * there is none.
+   */
   broker: define(3, empty, empty),
 } as const;

@@ -1,10 +1,10 @@
 /**
  * How a host starts an HSM, and the sockets that it passes over IPC. No message has key bytes.
  *
- * The command is `node <flags of the sandbox> src/keys/hsm/main.ts`, with working directory `/`, an empty environment, and
- * the descriptors below. The host opens the files with O_RDWR | O_DSYNC and mode 0600, and syncs their folder after
- * it created them. The host secret is a file or pipe of 32 bytes, derived from the server's seal: the HSM reads and
- * closes it.
+ * The command is `node <flags of the sandbox> src/keys/hsm/main.ts`, with working directory `/`, an empty
+ * environment, and the descriptors below. The host opens the files with O_RDWR | O_DSYNC and mode 0600, and
+ * syncs their folder after it created them. The host secret is a file or pipe of 32 bytes, derived from the
+ * server's seal: the HSM reads and closes it.
  */
 export const descriptors = { log: 3, slotA: 4, slotB: 5, audit: 6, hostSecret: 7 } as const;
 export const HOST_SECRET_SIZE = 32;
@@ -23,7 +23,7 @@ export type ToHsm =
   | { readonly type: 'peer'; readonly hsmId: string; readonly server: boolean };
 
 /**
- * `ready`: all code is loaded and the sandbox is closed; the host then sends the link. `peer-lost`: requests a new
- * socket to that member.
+ * `ready`: all code is loaded and the sandbox is closed; the host then sends the link. `peer-lost`: requests
+ * a new socket to that member.
  */
 export type FromHsm = { readonly type: 'ready' } | { readonly type: 'peer-lost'; readonly hsmId: string };

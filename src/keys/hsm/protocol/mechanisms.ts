@@ -40,7 +40,9 @@ export const hashes = {
 } as const;
 export type Hash = keyof typeof hashes;
 
-/** Curves, by their names in node:crypto. `parameters`: CKA_EC_PARAMS in hex. `size`: the bytes of a scalar. */
+/**
+ * Curves, by their names in node:crypto. `parameters`: CKA_EC_PARAMS in hex. `size`: the bytes of a scalar.
+ */
 export const curves = {
   prime256v1: { parameters: '06082a8648ce3d030107', size: 32 },
   secp384r1: { parameters: '06052b81040022', size: 48 },
@@ -50,7 +52,9 @@ export const curves = {
 } as const;
 export type Curve = keyof typeof curves;
 
-/** The smallest and largest keys, in the units of CK_MECHANISM_INFO: bytes for secret keys, otherwise bits. */
+/**
+ * The smallest and largest keys, in the units of CK_MECHANISM_INFO: bytes for secret keys, otherwise bits.
+ */
 export const keySizes = {
   [CKK.AES]: [16, 32],
   [CKK.GENERIC_SECRET]: [1, 1024],
@@ -110,7 +114,8 @@ export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, Mec
   [CKM.AES_KEY_GEN, { scheme: 'aes-generate' }],
   [CKM.GENERIC_SECRET_KEY_GEN, { scheme: 'secret-generate' }],
   [CKM.RSA_PKCS_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
-  // Programs for CloudHSM ask for this one. The key is generated in the same way, and reports the mechanism above.
+  // Programs for CloudHSM ask for this one. The key is generated in the same way, and reports the mechanism
+  // above.
   [CKM.RSA_X9_31_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
   [CKM.EC_KEY_PAIR_GEN, { scheme: 'ec-generate' }],
   [CKM.EC_EDWARDS_KEY_PAIR_GEN, { scheme: 'edwards-generate' }],

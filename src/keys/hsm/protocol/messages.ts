@@ -1,9 +1,10 @@
 /**
- * Every message between clients and HSMs, defined once for both (docs/internals/formats/hsm-protocol.md). Only clients send
- * requests. A stored key leaves the HSM only if it is extractable, only to its owner, and only with a receipt.
+ * Every message between clients and HSMs, defined once for both (docs/internals/formats/hsm-protocol.md).
+ * Only clients send requests. A stored key leaves the HSM only if it is extractable, only to its owner, and
+ * only with a receipt.
  *
- * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM must be in.
- * Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
+ * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM
+ * must be in. Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
  */
 import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
 import { define as defineMessage, empty, type Form } from '../../../base/wire/link.ts';
@@ -33,7 +34,10 @@ const define = <const Code extends number, Request, Reply>(
 
 export const messages = {
   // Before a login.
-  /** `state` and `mode` index hsmStates and modes. `session` changes at each start, when use counts restart at 1. */
+  /**
+   * `state` and `mode` index hsmStates and modes. `session` changes at each start, when use counts restart
+   * at 1.
+   */
   info: define(
     1,
     'anyone',
@@ -54,8 +58,8 @@ export const messages = {
   /** `locked`: the superblock as stored, or the header of the backup that is to be restored. */
   beginUnlock: define(6, 'anyone', 'locked', empty, struct({ locked: bytes })),
   /**
-   * The key that the client opened with the unlock code (client/unlock.ts). The code itself is never sent. `state`:
-   * the HSM rewrote its store and is still locked, and the client must begin again.
+   * The key that the client opened with the unlock code (client/unlock.ts). The code itself is never sent.
+   * `state`: the HSM rewrote its store and is still locked, and the client must begin again.
    */
   finishUnlock: define(7, 'anyone', 'locked', struct({ key: bytes }), empty),
   /**
@@ -78,9 +82,14 @@ export const messages = {
     struct({ role: u8, session: text }),
   ),
   logout: define(5, 'user', 'active', empty, empty),
-  /** `wraps`: a new secret, wrapped to the unlock code; also to the former code while a new one is not confirmed. */
+  /**
+   * `wraps`: a new secret, wrapped to the unlock code; also to the former code while a new one is not
+   * confirmed.
+   */
   beginCodeProof: define(8, 'anyone', 'active', empty, struct({ wraps: list(bytes) })),
-  /** `proof` is derived from that secret. Once it is accepted, logins on this connection are not rate limited. */
+  /**
+   * `proof` is derived from that secret. Once it is accepted, logins on this connection are not rate limited.
+   */
   finishCodeProof: define(9, 'anyone', 'active', struct({ proof: bytes }), empty),
 
   // Users. Administrators have no keys, and crypto users cannot administer.
@@ -89,8 +98,8 @@ export const messages = {
   deleteUser: define(11, 'admin', 'active', struct({ user: text }), empty),
   listUsers: define(12, 'user', 'active', empty, struct({ users: list(struct(userInfo)) })),
   /**
-   * Changes the user's own password; an administrator may change any. Ends the other sessions of the user on all
-   * members.
+   * Changes the user's own password; an administrator may change any. Ends the other sessions of the user on
+   * all members.
    */
   changePassword: define(
     13,
@@ -100,8 +109,8 @@ export const messages = {
     struct({ receipt: bytes }),
   ),
   /**
-   * Invalidates the user's own password, and ends the user's sessions on all members. The user cannot log in until an
-   * administrator sets a new password.
+   * Invalidates the user's own password, and ends the user's sessions on all members. The user cannot log in
+   * until an administrator sets a new password.
    */
   discardPassword: define(14, 'user', 'active', empty, struct({ receipt: bytes })),
 
@@ -110,16 +119,19 @@ export const messages = {
   /** `identity`: the joining HSM's public key (SPKI, DER), as its `info` and its host show it. */
   approveMember: define(21, 'admin', 'active', struct({ hsmId: text, identity: bytes }), empty),
   /**
-   * Creates a new unlock code for all members. The old one stays valid until the new one is confirmed, because a
-   * reply may be lost.
+   * Creates a new unlock code for all members. The old one stays valid until the new one is confirmed,
+   * because a reply may be lost.
    */
   replaceUnlockCode: define(22, 'admin', 'active', empty, struct({ unlockCode: text })),
   /**
-   * Confirms that the client has the new code. From then on the old one is invalid. `unlockKey`: the public key that
-   * is derived from the new code (32 bytes).
+   * Confirms that the client has the new code. From then on the old one is invalid. `unlockKey`: the public
+   * key that is derived from the new code (32 bytes).
    */
   confirmUnlockCode: define(28, 'admin', 'active', struct({ unlockKey: bytes }), empty),
-  /** Replaces the cluster's key, and returns its fingerprint. Members in `notReached` get it when they reconnect. */
+  /**
+   * Replaces the cluster's key, and returns its fingerprint. Members in `notReached` get it when they
+   * reconnect.
+   */
   replaceClusterKey: define(
     19,
     'admin',
@@ -127,7 +139,10 @@ export const messages = {
     empty,
     struct({ clusterKey: text, notReached: list(text) }),
   ),
-  /** Takes PEM: a new certificate for the key and subject of the cluster's first one, and its CA, which may be another. */
+  /**
+   * Takes PEM: a new certificate for the key and subject of the cluster's first one, and its CA, which may be
+   * another.
+   */
   renewCertificate: define(
     18,
     'admin',
@@ -143,7 +158,9 @@ export const messages = {
   zeroize: define(25, 'admin', 'active', struct({ hsmId: text }), empty),
   /** Lines of this HSM's audit log from entry `first` on, at most `limit` (protocol/audit.ts). */
   readAudit: define(26, 'user', 'active', struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
-  /** Tries the PIN once on the cluster's device, and stores it if it is right. Returns the name of the device. */
+  /**
+   * Tries the PIN once on the cluster's device, and stores it if it is right. Returns the name of the device.
+   */
   setDevicePin: define(29, 'admin', 'active', struct({ pin: text }), struct({ device: text })),
 
   // Keys. `usage` indexes keyUsages.
@@ -154,7 +171,9 @@ export const messages = {
     struct({ label: text, usage: u8, extractable: flag }),
     struct({ key: struct(keyInfo) }),
   ),
-  /** Keys that the user owns or may use, in the order of handles; only those with `label` unless it is empty. */
+  /**
+   * Keys that the user owns or may use, in the order of handles; only those with `label` unless it is empty.
+   */
   findKeys: define(
     31,
     'crypto-user',
@@ -199,9 +218,13 @@ export const messages = {
     }),
     struct({ key: struct(keyInfo) }),
   ),
-  /** Receipts of all exports of the key, oldest first. They stay after its deletion, until a quota needs room. */
+  /**
+   * Receipts of all exports of the key, oldest first. They stay after its deletion, until a quota needs room.
+   */
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
-  /** `protection` indexes keyProtections. `hasLostRule`: a rule of commit 3af76ff0 may no longer protect it. */
+  /**
+   * `protection` indexes keyProtections. `hasLostRule`: a rule of commit 3af76ff0 may no longer protect it.
+   */
   describeProtection: define(
     40,
     'crypto-user',
@@ -229,7 +252,8 @@ export const messages = {
   /** 1 to 1,024 bytes. */
   random: define(52, 'crypto-user', 'active', struct({ length: u32 }), struct({ value: bytes })),
 
-  // Use of keys with usage `kms`: a key derived for each message. `sealed` is nonce (16), ciphertext, tag (16).
+  // Use of keys with usage `kms`: a key derived for each message. `sealed` is nonce (16), ciphertext, tag
+  // (16).
   kmsEncrypt: define(
     60,
     'crypto-user',
@@ -262,8 +286,9 @@ export const messages = {
     struct({ sealed: bytes, ...uses, destinationUses: u64 }),
   ),
 
-  // Objects and mechanisms of PKCS #11 (docs/internals/decisions/hsm-objects.md). They include the keys of the messages above,
-  // and `deleteKey` is C_DestroyObject. Unless its template has CKA_TOKEN, an object lasts as long as this login.
+  // Objects and mechanisms of PKCS #11 (docs/internals/decisions/hsm-objects.md). They include the keys of
+  // the messages above, and `deleteKey` is C_DestroyObject. Unless its template has CKA_TOKEN, an object
+  // lasts as long as this login.
   /** C_CreateObject. A secret or private key that arrives this way has the origin `imported`. */
   createObject: define(70, 'crypto-user', 'active', struct({ template }), struct(handle)),
   /** C_GenerateKey. `mechanism` is a CKM number. */
@@ -279,8 +304,8 @@ export const messages = {
   /** C_FindObjects: all objects that the user may use and that match, sorted. Secret values never match. */
   findObjects: define(73, 'crypto-user', 'active', struct({ template }), struct({ handles: list(text) })),
   /**
-   * C_GetAttributeValue. `attributes`: those of `types` that can be read; if `types` is empty, all except secret
-   * values. `sensitive`: those that exist but cannot be read. The object does not have the others.
+   * C_GetAttributeValue. `attributes`: those of `types` that can be read; if `types` is empty, all except
+   * secret values. `sensitive`: those that exist but cannot be read. The object does not have the others.
    */
   getAttributes: define(
     74,
@@ -294,8 +319,9 @@ export const messages = {
   /** C_CopyObject, for the owner. The copy has the same lineage. */
   copyObject: define(76, 'crypto-user', 'active', struct({ ...handle, template }), struct(handle)),
   /**
-   * Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. If `trusted`, the
-   * reply has CKA_UNWRAP_TEMPLATE of the key or its private half, unless that is not in the HSMs.
+   * Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. If
+   * `trusted`, the reply has CKA_UNWRAP_TEMPLATE of the key or its private half, unless that is not in the
+   * HSMs.
    */
   trustKey: define(
     77,
@@ -304,11 +330,14 @@ export const messages = {
     struct({ ...handle, template, trusted: flag }),
     struct({ ...handle, unwrapTemplates: list(template) }),
   ),
-  /** For C_CloseSession: removes session objects, even if they are not destroyable. Other handles are ignored. */
+  /**
+   * For C_CloseSession: removes session objects, even if they are not destroyable. Other handles are ignored.
+   */
   dropObjects: define(78, 'crypto-user', 'active', struct({ handles: list(text) }), empty),
   /**
-   * The checks of C_SignInit and its siblings. The HSM keeps no state, and repeats them in the operation. `function`:
-   * CKA_SIGN, CKA_VERIFY, CKA_ENCRYPT or CKA_DECRYPT. `size`: bytes of a signature or RSA ciphertext; 0 for AES.
+   * The checks of C_SignInit and its siblings. The HSM keeps no state, and repeats them in the operation.
+   * `function`: CKA_SIGN, CKA_VERIFY, CKA_ENCRYPT or CKA_DECRYPT. `size`: bytes of a signature or RSA
+   * ciphertext; 0 for AES.
    */
   checkOperation: define(
     80,
@@ -353,7 +382,10 @@ export const messages = {
   ),
   /** C_DeriveKey. */
   deriveKey: define(85, 'crypto-user', 'active', struct({ ...keyAndMechanism, template }), struct(handle)),
-  /** C_WrapKey, for the owner. Every call stores a receipt, so a client SHOULD NOT call it only to learn the size. */
+  /**
+   * C_WrapKey, for the owner. Every call stores a receipt, so a client SHOULD NOT call it only to learn the
+   * size.
+   */
   wrapObject: define(
     86,
     'crypto-user',

@@ -1,7 +1,7 @@
 /**
- * The messages between members of a cluster (docs/internals/formats/hsm-protocol.md). They run in TLS 1.3, in which both
- * members authenticate with their identity keys, so hosts and networks see only ciphertext. Both ends can send
- * requests.
+ * The messages between members of a cluster (docs/internals/formats/hsm-protocol.md). They run in TLS 1.3, in
+ * which both members authenticate with their identity keys, so hosts and networks see only ciphertext. Both
+ * ends can send requests.
  */
 import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
@@ -12,8 +12,8 @@ export const PEER_ALPN = 'lockholm-hsm-peer/1';
 const held = list(struct({ origin: text, sequence: u64 }));
 
 /**
- * A change to one object of the cluster. `origin` is the HSM that made it, and `sequence` numbers that HSM's changes.
- * In a conflict the greater `clock` wins, then a removal, then the greater `origin`.
+ * A change to one object of the cluster. `origin` is the HSM that made it, and `sequence` numbers that HSM's
+ * changes. In a conflict the greater `clock` wins, then a removal, then the greater `origin`.
  */
 export const change = {
   kind: u8,
@@ -32,8 +32,8 @@ export const peerMessages = {
   /**
    * The first message from each end. Its encoding is the same in every version.
    * - `version`: the newest version that the sender supports. Both ends use the lower of the two.
-   * - `held`: the last change that the sender has stored from each HSM. If the recipient lacks some of its own changes,
-   *   it was rolled back, and halts.
+   * - `held`: the last change that the sender has stored from each HSM. If the recipient lacks some of its
+   *   own changes, it was rolled back, and halts.
    * - `joining`: the sender has no store yet.
    */
   meet: define(
@@ -50,8 +50,8 @@ export const peerMessages = {
   /** The changes are stored when the reply comes. At most CHANGES_MAX bytes of content. */
   changes: define(2, struct({ changes: list(struct(change)) }), empty),
   /**
-   * Every missing change has been sent; from here on new ones follow as they are made. `held`: as in `meet`, at that
-   * time. Changes that the other end still does not have were replaced by newer ones.
+   * Every missing change has been sent; from here on new ones follow as they are made. `held`: as in `meet`,
+   * at that time. Changes that the other end still does not have were replaced by newer ones.
    */
   caughtUp: define(3, struct({ held }), empty),
 } as const;

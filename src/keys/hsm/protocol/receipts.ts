@@ -1,7 +1,7 @@
 /**
- * Receipts: statements that an HSM signs as evidence (docs/internals/formats/hsm-protocol.md). A receipt has canonical JSON, an
- * ECDSA P-256 signature with SHA-256 over a fixed prefix and the JSON, and the certificates to verify it. It stays
- * valid for years, because it is verified at the time that it states.
+ * Receipts: statements that an HSM signs as evidence (docs/internals/formats/hsm-protocol.md). A receipt has
+ * canonical JSON, an ECDSA P-256 signature with SHA-256 over a fixed prefix and the JSON, and the
+ * certificates to verify it. It stays valid for years, because it is verified at the time that it states.
  */
 import { verify, type X509Certificate } from 'node:crypto';
 import { bytes, FrameError, Reader, struct, text, Writer } from '../../../base/wire/codec.ts';
@@ -39,8 +39,9 @@ interface OfKey {
   readonly created: number;
 }
 /**
- * A key was exported. Hashes are SHA-256, hexadecimal. For an AES wrapping key only its handle is known. If the key was
- * read in clear, `mechanism` is CLEAR, `wrappingHandle` is empty, and `wrapped` is the hash of the lineage.
+ * A key was exported. Hashes are SHA-256, hexadecimal. For an AES wrapping key only its handle is known. If
+ * the key was read in clear, `mechanism` is CLEAR, `wrappingHandle` is empty, and `wrapped` is the hash of
+ * the lineage.
  */
 export interface ExportStatement extends Stated, OfKey {
   readonly type: 'export';
@@ -54,7 +55,10 @@ export interface ExportStatement extends Stated, OfKey {
   /** The stored key was generated with CKA_WRAP_WITH_TRUSTED, so it has only ever left under trusted keys. */
   readonly isTrustedWrap?: true;
 }
-/** The material was erased on the members `erased`. Members in `notReached` erase it when they are connected again. */
+/**
+ * The material was erased on the members `erased`. Members in `notReached` erase it when they are connected
+ * again.
+ */
 export interface DeletionStatement extends Stated, OfKey {
   readonly type: 'deletion';
   /** The handles of copies that this HSM still has. Absent if there are none. */
@@ -70,7 +74,9 @@ export interface PasswordStatement extends Stated {
   readonly changed: readonly string[];
   readonly notReached: readonly string[];
 }
-/** An administrator approved an HSM by the fingerprint of its identity key. `user` is empty if the host did. */
+/**
+ * An administrator approved an HSM by the fingerprint of its identity key. `user` is empty if the host did.
+ */
 export interface ApprovalStatement extends Stated {
   readonly type: 'approval';
   readonly member: string;
@@ -114,8 +120,9 @@ export function readReceipt(
 }
 
 /**
- * Like `readReceipt`, for a reader that knows the fingerprint of the `family`'s first key, and so needs no CA. It accepts
- * receipts from before and after a renewal, and those made while the certificate was expired: that key has left too.
+ * Like `readReceipt`, for a reader that knows the fingerprint of the `family`'s first key, and so needs no
+ * CA. It accepts receipts from before and after a renewal, and those made while the certificate was expired:
+ * that key has left too.
  */
 export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKey?: string): Statement {
   return readSigned(encoded, clusterKey, (cluster) => {
@@ -125,7 +132,10 @@ export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKe
 
 const OF_ANOTHER_CLUSTER = 'it does not chain to the certificate of the cluster';
 
-/** Anybody can sign anything with a certificate of their own, so the signer is checked before the statement is read. */
+/**
+ * Anybody can sign anything with a certificate of their own, so the signer is checked before the statement is
+ * read.
+ */
 function readSigned(
   encoded: Uint8Array,
   clusterKey: string | undefined,

@@ -1,4 +1,7 @@
-/** An HSM reports tampering by one of these phrases in the `reason` of its status. They are part of the protocol. */
+/**
+ * An HSM reports tampering by one of these phrases in the `reason` of its status. They are part of the
+ * protocol.
+ */
 export const tamperPhrases = {
   altered: 'was altered',
   rolledBack: 'the store is older than the state that the cluster knows',

@@ -29,7 +29,10 @@ export type HsmState = (typeof hsmStates)[number];
 export const modes = ['attended', 'unattended'] as const;
 export type Mode = (typeof modes)[number];
 
-/** The responses to tampering. `auto` erases the HSM if an active member or a backup has its keys, else halts it. */
+/**
+ * The responses to tampering. `auto` erases the HSM if an active member or a backup has its keys, else halts
+ * it.
+ */
 export const tamperAnswers = ['auto', 'zeroize-always', 'halt'] as const;
 export type TamperAnswer = (typeof tamperAnswers)[number];
 
@@ -37,7 +40,10 @@ export type TamperAnswer = (typeof tamperAnswers)[number];
 export const userRoles = ['admin', 'crypto-user', 'appliance'] as const;
 export type UserRole = (typeof userRoles)[number];
 
-/** A key has one usage (SP 800-57 part 1, section 5.2). `data` covers everything except wrapping and key stores. `public` is for objects without a secret. */
+/**
+ * A key has one usage (SP 800-57 part 1, section 5.2). `data` covers everything except wrapping and key
+ * stores. `public` is for objects without a secret.
+ */
 export const keyUsages = ['data', 'kms', 'wrap', 'public'] as const;
 export type KeyUsage = (typeof keyUsages)[number];
 
@@ -54,8 +60,10 @@ export type KeyOrigin = (typeof keyOrigins)[number];
 /**
  * The HSMs' promise about a key (docs/internals/decisions/hsm-objects.md).
  * - `never-leaves`: it was generated as not extractable.
- * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's template says.
- * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it came from.
+ * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's
+ *   template says.
+ * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it
+ *   came from.
  */
 export const keyProtections = ['never-leaves', 'trusted-wrap', 'as-its-blob'] as const;
 export type KeyProtection = (typeof keyProtections)[number];
@@ -82,8 +90,8 @@ export const memberInfo = {
 } as const;
 
 /**
- * `lineage` names the material since it entered the cluster, and every copy has the same. `checkValue`: the first 3
- * bytes of an encrypted zero block; for a public key, of its hash; empty for a key in a device.
+ * `lineage` names the material since it entered the cluster, and every copy has the same. `checkValue`: the
+ * first 3 bytes of an encrypted zero block; for a public key, of its hash; empty for a key in a device.
  * `exports`: how often the key was wrapped. `uses`:
  * on this HSM, in total.
  */
@@ -103,7 +111,10 @@ export const keyInfo = {
   uses: u64,
 } as const;
 
-/** CloudHSM user guide, "Quotas": user names of 31, passwords of 7 to 32 characters; 1,024 users; 900 connections. */
+/**
+ * CloudHSM user guide, "Quotas": user names of 31, passwords of 7 to 32 characters; 1,024 users; 900
+ * connections.
+ */
 export const USER_NAME = /^[a-zA-Z0-9_.@-]{1,31}$/;
 export const PASSWORD = /^[\x20-\x7e]{7,32}$/;
 export const LABEL = /^[\x20-\x7e]{1,126}$/;
@@ -119,7 +130,9 @@ export const MAX_KEYS = 3300;
 export const MAX_OBJECTS_OF_SESSION = 1024;
 export const MAX_SESSION_OBJECTS_OF_USER = 4096;
 export const MAX_SESSION_OBJECTS = 8192;
-/** The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup. */
+/**
+ * The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup.
+ */
 export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
@@ -129,7 +142,10 @@ export const RESERVED_EXPORTS_OF_KEY = 2;
 /** The crypto users have equal quotas of the other receipts, of at most MAX_EXPORTS_OF_USER. */
 export const MAX_UNRESERVED_EXPORTS = MAX_EXPORTS - RESERVED_EXPORTS_OF_KEY * MAX_KEYS;
 export const MAX_EXPORTS_OF_USER = 1000;
-/** Receipts that tell the custody report nothing new are stored only within this part of a quota, and while the key has few. */
+/**
+ * Receipts that tell the custody report nothing new are stored only within this part of a quota, and while
+ * the key has few.
+ */
 export const ROUTINE_PART_OF_QUOTA = 1 / 5;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
 export const MAX_SESSIONS = 900;

@@ -1,7 +1,7 @@
 /**
- * Proves that a client has the unlock code without sending it. The HSM wraps a new secret to the public key of the
- * code, and the client returns a key that is derived from the secret. An attacker who sends the wrap of another key
- * instead learns nothing about that key.
+ * Proves that a client has the unlock code without sending it. The HSM wraps a new secret to the public key
+ * of the code, and the client returns a key that is derived from the secret. An attacker who sends the wrap
+ * of another key instead learns nothing about that key.
  */
 import { generateKeySync, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
@@ -24,8 +24,8 @@ export class CodeProof {
   }
 
   /**
-   * Returns the wrapped secret. Throws `state` the second time, because wrapping costs the HSM more than the request
-   * costs a client.
+   * Returns the wrapped secret. Throws `state` the second time, because wrapping costs the HSM more than the
+   * request costs a client.
    */
   begin({ unlockKey, formerUnlockKey }: ValueOf<'cluster'>): Uint8Array[] {
     if (this.#secret !== undefined)
@@ -36,7 +36,9 @@ export class CodeProof {
     return unlockKeys.map((each) => wrapToUnlockKey(each, secret).data);
   }
 
-  /** Verifies the response in constant time. Throws `wrong-credential`, or `state` if `begin` was not called. */
+  /**
+   * Verifies the response in constant time. Throws `wrong-credential`, or `state` if `begin` was not called.
+   */
   finish(proof: Uint8Array): void {
     if (this.#secret === undefined) throw new HsmError('state', 'no proof was requested');
     const expected = codeProof(this.#secret);

@@ -1,4 +1,7 @@
-/** Wraps: who can open the storage key of an HSM, and the key of a backup (docs/internals/formats/hsm-store.md, "Wraps"). */
+/**
+ * Wraps: who can open the storage key of an HSM, and the key of a backup
+ * (docs/internals/formats/hsm-store.md, "Wraps").
+ */
 import {
   createPrivateKey,
   createPublicKey,
@@ -26,7 +29,9 @@ const SPKI_PREFIX = Buffer.from('302a300506032b656e032100', 'hex');
 const NOTHING = Buffer.alloc(0);
 const hostLabel = kdfLabel('lockholm/hsm-host/1', 0);
 
-/** Derives an X25519 key from the 16 bytes of an unlock code. They are random, so no password hash is needed. */
+/**
+ * Derives an X25519 key from the 16 bytes of an unlock code. They are random, so no password hash is needed.
+ */
 export function unlockKeyOf(code: Buffer): KeyObject {
   const scalar = Buffer.from(
     hkdfSync('sha256', code, NOTHING, 'lockholm/hsm-unlock-code/1' satisfies KdfLabel, X25519_SIZE),
@@ -57,7 +62,9 @@ export function wrapToUnlockKey(unlockKey: Uint8Array, secret: KeyObject): Wrap 
   };
 }
 
-/** Reverses `wrapToUnlockKey` with the private unlock key. Returns undefined if the wrap is for another code. */
+/**
+ * Reverses `wrapToUnlockKey` with the private unlock key. Returns undefined if the wrap is for another code.
+ */
 export function openWithUnlockKey({ data }: Wrap, key: KeyObject): KeyObject | undefined {
   const ours = Buffer.from(data.subarray(0, X25519_SIZE));
   if (ours.length !== X25519_SIZE) return undefined;
@@ -85,7 +92,10 @@ export function sealToHost(hostSecret: KeyObject, secret: Buffer): Buffer {
   return Buffer.concat([nonce, sealAndErase(key, nonce, secret)]);
 }
 
-/** Reverses `sealToHost`. Returns the secret, which the caller erases, or undefined if it does not authenticate. */
+/**
+ * Reverses `sealToHost`. Returns the secret, which the caller erases, or undefined if it does not
+ * authenticate.
+ */
 export function openFromHost(hostSecret: KeyObject, sealed: Uint8Array): Buffer | undefined {
   if (sealed.length < GCM_NONCE_SIZE + GCM_TAG_SIZE) return undefined;
   const key = createSecretKey(derive(hostSecret, hostLabel, NOTHING));

@@ -1,6 +1,6 @@
 /**
- * Limits how many wrong passwords an HSM checks. It counts them by source address, not by user: an attacker slows
- * down only the attacker's own address, and can neither lock a user out nor find out which users exist.
+ * Limits how many wrong passwords an HSM checks. It counts them by source address, not by user: an attacker
+ * slows down only the attacker's own address, and can neither lock a user out nor find out which users exist.
  */
 
 import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
@@ -9,7 +9,9 @@ import { type Rate, TokenBucket } from '../../../base/scheduling/token-bucket.ts
 import { HsmError } from '../protocol/errors.ts';
 
 const PER_SOURCE: Rate = { burst: 10, perSecond: 1 / 30 };
-/** One limit shared by all addresses without a login since the HSM was unlocked: an attacker may have many. */
+/**
+ * One limit shared by all addresses without a login since the HSM was unlocked: an attacker may have many.
+ */
 const PER_UNKNOWN_SOURCES: Rate = { burst: 100, perSecond: 1 / 6 };
 const SOURCES = { bytes: 2 * MIB, sizeOf: smallValue };
 
@@ -19,7 +21,9 @@ export class LoginLimit {
   readonly #unknownSources = new TokenBucket(PER_UNKNOWN_SOURCES);
   readonly #sources = new LruCache<TokenBucket>(SOURCES);
   readonly #known = new LruCache<true>(SOURCES);
-  /** One attempt at a time for each address: otherwise correct passwords in parallel would use up the limit. */
+  /**
+   * One attempt at a time for each address: otherwise correct passwords in parallel would use up the limit.
+   */
   readonly #attempts = new TaskQueue();
 
   constructor(now: () => number = () => performance.now()) {

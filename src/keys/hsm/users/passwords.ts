@@ -1,7 +1,7 @@
 /**
- * Password verifiers: scrypt (RFC 7914) with N = 2^14, r = 8, p = 1, which takes 16 MiB and about 40 ms. A password of
- * the maximum length is assumed to be random and is hashed only once. Attackers who keep scrypt busy therefore cannot
- * delay programs that use such a password.
+ * Password verifiers: scrypt (RFC 7914) with N = 2^14, r = 8, p = 1, which takes 16 MiB and about 40 ms. A
+ * password of the maximum length is assumed to be random and is hashed only once. Attackers who keep scrypt
+ * busy therefore cannot delay programs that use such a password.
  */
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { HsmError } from '../protocol/errors.ts';
@@ -32,11 +32,17 @@ export const noPassword = (): Verifier => ({
   verifier: randomBytes(VERIFIER_SIZE),
 });
 
-/** Checks a random password without scrypt. Earlier versions used scrypt for those too: `isPassword` checks them. */
+/**
+ * Checks a random password without scrypt. Earlier versions used scrypt for those too: `isPassword` checks
+ * them.
+ */
 export const isRandomPassword = (password: string, { salt, verifier }: Verifier): boolean =>
   password.length === RANDOM_LENGTH && timingSafeEqual(hashOnce(password, salt), verifier);
 
-/** Checks a password with scrypt, comparing in constant time. Rejects with `busy` if too many hashes are queued. */
+/**
+ * Checks a password with scrypt, comparing in constant time. Rejects with `busy` if too many hashes are
+ * queued.
+ */
 export async function isPassword(password: string, { salt, verifier }: Verifier): Promise<boolean> {
   return timingSafeEqual(await stretch(password, salt), verifier);
 }

@@ -1,4 +1,7 @@
-/** The users that are logged in on this HSM. A session belongs to one connection, and to one password of its user. */
+/**
+ * The users that are logged in on this HSM. A session belongs to one connection, and to one password of its
+ * user.
+ */
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {

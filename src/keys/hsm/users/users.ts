@@ -68,8 +68,8 @@ export class Users {
   }
 
   /**
-   * Returns the user. An unknown user gets the same answer after the same work as a wrong password. Rejects with
-   * `wrong-credential`, `too-many-tries`, `busy`.
+   * Returns the user. An unknown user gets the same answer after the same work as a wrong password. Rejects
+   * with `wrong-credential`, `too-many-tries`, `busy`.
    */
   async authenticate(name: string, password: string, { source, hasUnlockCode }: HsmCaller): Promise<User> {
     let user = this.#find(name);

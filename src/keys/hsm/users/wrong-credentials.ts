@@ -1,6 +1,6 @@
 /**
- * Auditing of failed logins and unlocks. Any client can cause them, so they are summarized in one entry a minute. An
- * attacker can then neither fill the disk nor infer from a write that a user exists.
+ * Auditing of failed logins and unlocks. Any client can cause them, so they are summarized in one entry a
+ * minute. An attacker can then neither fill the disk nor infer from a write that a user exists.
  */
 
 import type { AuditLog } from '../files/audit-log.ts';
@@ -8,7 +8,9 @@ import { HsmError } from '../protocol/errors.ts';
 
 const REPORT_MS = 60_000;
 
-/** Counts the failures of one opcode. It has no timer: a later failure or `report` writes the pending count. */
+/**
+ * Counts the failures of one opcode. It has no timer: a later failure or `report` writes the pending count.
+ */
 export class WrongCredentials {
   readonly #opcode: 'UNLOCK' | 'LOGIN';
   readonly #audit: () => AuditLog | undefined;

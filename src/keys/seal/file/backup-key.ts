@@ -1,4 +1,7 @@
-/** The key that encrypts a backup repository in a bucket: docs/internals/formats/backup-bucket.md. It opens no token. */
+/**
+ * The key that encrypts a backup repository in a bucket: docs/internals/formats/backup-bucket.md. It opens no
+ * token.
+ */
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import type { SealKeys } from './document.ts';
 

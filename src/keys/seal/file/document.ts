@@ -102,7 +102,10 @@ export function newFileSlot(root: KeyObject): FileSlot {
 const headerData = ({ generation, rotated, slots, removed }: SealHeader): Buffer =>
   Buffer.from(canonicalJson({ generation, ...(rotated !== undefined && { rotated }), slots, removed }));
 
-/** Encrypts the keys. The header is authenticated too, so that a rotation cannot be made to serve a planted slot. */
+/**
+ * Encrypts the keys. The header is authenticated too, so that a rotation cannot be made to serve a planted
+ * slot.
+ */
 export function closeSeal(header: SealHeader, { root, former, hostSecrets }: SealKeys): SealDocument {
   const encode = (key: KeyObject): string => key.export().toString('base64');
   const content = JSON.stringify({

@@ -3,9 +3,9 @@
 import { CodedError } from '../../../base/errors.ts';
 
 /**
- * `exists`: it would be overwritten. `missing`, `torn`, `format`: no usable seal. `permissions`: other users can read,
- * write or replace it. `unavailable`: a system call or a slot's program failed. `refused`: a share, a key or a
- * change is wrong. Messages say what to do next.
+ * `exists`: it would be overwritten. `missing`, `torn`, `format`: no usable seal. `permissions`: other users
+ * can read, write or replace it. `unavailable`: a system call or a slot's program failed. `refused`: a share,
+ * a key or a change is wrong. Messages say what to do next.
  */
 export type SealErrorCode =
   | 'exists'

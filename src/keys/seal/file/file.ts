@@ -53,7 +53,10 @@ function newPlainSeal(): Buffer {
   return text;
 }
 
-/** Durably creates the seal of a new data folder, by default of version 1. Throws SealError rather than overwrite one. */
+/**
+ * Durably creates the seal of a new data folder, by default of version 1. Throws SealError rather than
+ * overwrite one.
+ */
 export function createSealFile(path: string, content: string | Buffer = newPlainSeal()): void {
   if (existsSync(path)) throw new SealError('exists', `${path} exists already; a seal is never overwritten.`);
   checkSealFolder(dirname(path));
@@ -64,7 +67,10 @@ export function createSealFile(path: string, content: string | Buffer = newPlain
   });
 }
 
-/** Atomically creates or replaces a seal. The temporary name is fixed, so that a repetition removes what a crash left. */
+/**
+ * Atomically creates or replaces a seal. The temporary name is fixed, so that a repetition removes what a
+ * crash left.
+ */
 export function replaceSealFile(path: string, content: string | Buffer): void {
   writeSeal(path, `${path}.new`, content, (temporary) => renameSync(temporary, path));
 }
@@ -85,7 +91,10 @@ export function requireReplaceable(path: string): void {
   }
 }
 
-/** Reads and validates the seal. One without a file slot is not secret, so it may be a readable link. Throws SealError. */
+/**
+ * Reads and validates the seal. One without a file slot is not secret, so it may be a readable link. Throws
+ * SealError.
+ */
 export function loadSeal(path: string): LoadedSeal {
   let fd: number | undefined;
   try {
@@ -181,8 +190,8 @@ function checkPermissions(mode: number, forbidden: number, path: string): void {
 }
 
 /**
- * An attacker who can write to a folder can replace the seal in it, unless only owners can rename files there (the
- * sticky bit, as in /tmp). Throws SealError. A missing folder is reported when the seal is opened.
+ * An attacker who can write to a folder can replace the seal in it, unless only owners can rename files there
+ * (the sticky bit, as in /tmp). Throws SealError. A missing folder is reported when the seal is opened.
  */
 export function checkSealFolder(folder: string): void {
   const mode = modeOf(folder);

@@ -1,7 +1,7 @@
 /**
- * The text of a file seal (docs/internals/formats/seal-file.md), three lines each ended by a newline: `lockholm-seal-file-v1`,
- * the root key in base64, and the first 16 bytes of HMAC-SHA-256(root key, "lockholm-seal-file-v1 check") in
- * hexadecimal, which detects a torn write.
+ * The text of a file seal (docs/internals/formats/seal-file.md), three lines each ended by a newline:
+ * `lockholm-seal-file-v1`, the root key in base64, and the first 16 bytes of HMAC-SHA-256(root key,
+ * "lockholm-seal-file-v1 check") in hexadecimal, which detects a torn write.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
@@ -28,8 +28,8 @@ export function encodeSeal(rootKey: Buffer): Buffer {
 }
 
 /**
- * Returns the root key or a problem: `format` if the text is not a version 1 seal, `torn` if it is a damaged one. The
- * caller erases key and text.
+ * Returns the root key or a problem: `format` if the text is not a version 1 seal, `torn` if it is a damaged
+ * one. The caller erases key and text.
  */
 export function parseSeal(text: Buffer): SealText {
   const firstLine = text.toString('ascii', 0, KEY_AT);

@@ -1,4 +1,7 @@
-/** The root keys as the supervisor writes them into an engine's pipe: the current one, then the former one if any. */
+/**
+ * The root keys as the supervisor writes them into an engine's pipe: the current one, then the former one if
+ * any.
+ */
 import { readSync } from 'node:fs';
 import { newSecret } from '../../engine/key-handle.ts';
 import type { SealKeys } from './document.ts';

@@ -1,4 +1,7 @@
-/** This function is not in file.ts, so that the HSM host and the front do not load the code that opens the seal. */
+/**
+ * This function is not in file.ts, so that the HSM host and the front do not load the code that opens the
+ * seal.
+ */
 import { closeSync, constants, fsyncSync, openSync } from 'node:fs';
 
 /** Makes the names in a folder durable. */

@@ -82,7 +82,10 @@ export class Channel {
     if (socket.writableLength >= BATCH_SIZE) socket.uncork();
   }
 
-  /** Gives up the socket for TLS. Bytes that arrived early are an attempt to inject plaintext into the session. */
+  /**
+   * Gives up the socket for TLS. Bytes that arrived early are an attempt to inject plaintext into the
+   * session.
+   */
   release(): Socket {
     if (this.#buffered > 0) throw new Disconnect();
     this.socket.uncork();

@@ -31,8 +31,8 @@ const FIRST_ERROR = 2 ** 31;
 const FLAGS = handshakeFlags.fixedNewstyle | handshakeFlags.noZeroes;
 
 /**
- * Connects, and sends `chosen` once the server has proved that it has the pre-shared key. Rejects with the reason if
- * that fails, or if the server refuses one of these options.
+ * Connects, and sends `chosen` once the server has proved that it has the pre-shared key. Rejects with the
+ * reason if that fails, or if the server refuses one of these options.
  */
 export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]): Promise<Channel> {
   const { host, port, identity, psk } = target;
@@ -58,7 +58,8 @@ export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]):
       socket: plain.release(),
       minVersion: 'TLSv1.3',
       pskCallback: () => ({ identity, psk }),
-      // Node calls this if the server has shown a certificate instead of using the key. Anybody can get a certificate.
+      // Node calls this if the server has shown a certificate instead of using the key. Anybody can get a
+      // certificate.
       checkServerIdentity: () => new Error("the server does not have the attachment's key"),
       rejectUnauthorized: true,
     }).on('error', remember);
@@ -75,7 +76,10 @@ export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]):
   }
 }
 
-/** Sends an option other than EXPORT_NAME, and returns its replies. `isAccepted` is false if the last is an error. */
+/**
+ * Sends an option other than EXPORT_NAME, and returns its replies. `isAccepted` is false if the last is an
+ * error.
+ */
 export async function exchange(channel: Channel, { code, data }: OptionRequest) {
   channel.send(Buffer.concat([OPTION_MAGIC, integer(4, code), integer(4, data.length), data]));
   const replies: { readonly type: number; readonly body: Buffer }[] = [];

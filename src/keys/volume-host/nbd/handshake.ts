@@ -34,7 +34,10 @@ interface Option {
   reply(type: number, ...parts: readonly Buffer[]): void;
 }
 
-/** Refuses everything until the client asks for TLS. Resolves with the client's flags, or rejects with Disconnect. */
+/**
+ * Refuses everything until the client asks for TLS. Resolves with the client's flags, or rejects with
+ * Disconnect.
+ */
 export async function greet(channel: Channel): Promise<number> {
   channel.send(Buffer.concat([INIT_MAGIC, OPTION_MAGIC, integer(2, ALL_FLAGS)]));
   const flags = (await channel.read(4)).readUInt32BE();

@@ -1,4 +1,7 @@
-/** The numbers of the NBD protocol (doc/proto.md in github.com/NetworkBlockDevice/nbd, "Values"). All are big-endian. */
+/**
+ * The numbers of the NBD protocol (doc/proto.md in github.com/NetworkBlockDevice/nbd, "Values"). All are
+ * big-endian.
+ */
 
 export const INIT_MAGIC = Buffer.from('NBDMAGIC');
 export const OPTION_MAGIC = Buffer.from('IHAVEOPT');

@@ -1,6 +1,6 @@
 /**
- * Carries one NBD connection without TLS to the volume host, and hides the host's restarts from the client. The host
- * acknowledges only durable changes, so it is enough to resend the requests that have no reply yet.
+ * Carries one NBD connection without TLS to the volume host, and hides the host's restarts from the client.
+ * The host acknowledges only durable changes, so it is enough to resend the requests that have no reply yet.
  */
 import type { Socket } from 'node:net';
 import { Channel, Disconnect } from './channel.ts';
@@ -35,7 +35,10 @@ interface Pending extends NbdRequest {
 
 const MAX_PENDING = 1024;
 const MAX_PENDING_BYTES = MAX_PAYLOAD;
-/** The host reports a failure in the middle of a long read by disconnecting, so such a read is not resent for ever. */
+/**
+ * The host reports a failure in the middle of a long read by disconnecting, so such a read is not resent for
+ * ever.
+ */
 const MAX_INTERRUPTIONS = 3;
 
 /** Resolves when the client has disconnected or broken the protocol. Destroying the socket ends the relay. */
@@ -133,7 +136,10 @@ class Relay {
     }
   }
 
-  /** The client gets a reply only once it is complete. The host sends each as a simple reply or a single chunk. */
+  /**
+   * The client gets a reply only once it is complete. The host sends each as a simple reply or a single
+   * chunk.
+   */
   async #forwardReply(host: Channel): Promise<void> {
     const start = await host.read(16);
     const magic = start.readUInt32BE();

@@ -36,7 +36,10 @@ export function parseRequest(head: Buffer): NbdRequest {
   };
 }
 
-/** The flags that each command takes beside FUA, its greatest length, and its error beyond the end ("Error values"). */
+/**
+ * The flags that each command takes beside FUA, its greatest length, and its error beyond the end ("Error
+ * values").
+ */
 const rules = new Map<number, { flags: number; maxLength: number; outside: number }>([
   [commands.read, { flags: 0, maxLength: MAX_PAYLOAD, outside: nbdErrors.invalid }],
   [commands.write, { flags: 0, maxLength: MAX_PAYLOAD, outside: nbdErrors.noSpace }],

@@ -33,8 +33,9 @@ export class NbdServer implements Observer, Disposable {
   readonly #limit = new ConnectionLimit<Socket>(LIMITS);
   readonly #sockets = new Set<Socket>();
   /**
-   * The context MUST have no certificate and resume no session. With either, a client could complete the handshake
-   * without the key of the identity that it has claimed. The key's hash is SHA-256, so the suite's must be too.
+   * The context MUST have no certificate and resume no session. With either, a client could complete the
+   * handshake without the key of the identity that it has claimed. The key's hash is SHA-256, so the suite's
+   * must be too.
    */
   readonly #context = createSecureContext({
     minVersion: 'TLSv1.3',

@@ -1,6 +1,7 @@
 /**
- * Serves the requests of one connection. Long requests are carried out in pieces, so that a connection holds little
- * memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush add nothing.
+ * Serves the requests of one connection. Long requests are carried out in pieces, so that a connection holds
+ * little memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush
+ * add nothing.
  */
 
 import { isDiskFull } from '../../../base/outage.ts';

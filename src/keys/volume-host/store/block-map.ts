@@ -1,4 +1,7 @@
-/** The map from the blocks of an image to slots. It is kept in memory in the format of its file (docs/internals/formats/volume.md). */
+/**
+ * The map from the blocks of an image to slots. It is kept in memory in the format of its file
+ * (docs/internals/formats/volume.md).
+ */
 import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { ATOMIC_SIZE, BLOCK_SIZE, MAX_IMAGE_SIZE } from '../layout.ts';
@@ -128,7 +131,10 @@ export class BlockMap {
     return changes;
   }
 
-  /** Frees the pages that these durable changes have emptied. Any earlier, a crash could leave a page number twice. */
+  /**
+   * Frees the pages that these durable changes have emptied. Any earlier, a crash could leave a page number
+   * twice.
+   */
   confirm(changes: ReadonlyMap<number, Buffer>): void {
     for (const [at, page] of changes) {
       if (this.#dirty.has(at)) continue;

@@ -1,4 +1,7 @@
-/** The encryption of sectors: XTS-AES-256 (IEEE 1619; docs/internals/formats/volume.md). It detects no tampering. */
+/**
+ * The encryption of sectors: XTS-AES-256 (IEEE 1619; docs/internals/formats/volume.md). It detects no
+ * tampering.
+ */
 import {
   createCipheriv,
   createDecipheriv,
@@ -9,7 +12,10 @@ import {
 import { VolumeError } from '../errors.ts';
 import { ATOMIC_SIZE, DATA_KEY_SIZE, SECTOR_SIZE } from '../layout.ts';
 
-/** Both methods work in place on whole sectors. `offset` is the position of the first one in the image, in bytes. */
+/**
+ * Both methods work in place on whole sectors. `offset` is the position of the first one in the image, in
+ * bytes.
+ */
 export interface SectorCipher {
   encrypt(sectors: Buffer, offset: number): void;
   decrypt(sectors: Buffer, offset: number): void;
@@ -56,7 +62,8 @@ class Xts implements SectorCipher {
       const cipher = createDecipheriv('aes-256-xts', this.#key, tweakAt(offset + at));
       const plain = cipher.update(sectors.subarray(at, at + SECTOR_SIZE));
       cipher.final();
-      // A power cut can tear the first write of a sector. The parts that it did not reach must still read as zeros.
+      // A power cut can tear the first write of a sector. The parts that it did not reach must still read as
+      // zeros.
       for (let part = 0; part < SECTOR_SIZE; part += ATOMIC_SIZE)
         if (isZero(sectors, at + part, ATOMIC_SIZE)) plain.fill(0, part, part + ATOMIC_SIZE);
       sectors.set(plain, at);

@@ -14,7 +14,9 @@ export interface DiskFile {
   readAsync(into: Buffer, position: number): Promise<number>;
   /** If this throws, a part of the bytes may have been written. */
   write(bytes: Buffer, position: number): void;
-  /** Returns the space of a range to the file system, where that is possible. The content is then unspecified. */
+  /**
+   * Returns the space of a range to the file system, where that is possible. The content is then unspecified.
+   */
   punch(position: number, length: number): void;
   /** Makes all writes durable that came before the call. */
   sync(): Promise<void>;
@@ -30,7 +32,9 @@ export interface Disk {
   /** Removes a file or a whole folder, if it exists. */
   remove(path: string): Promise<void>;
   syncFolder(path: string): Promise<void>;
-  /** Whether that many bytes fit without using the space that is reserved for the database and the journal. */
+  /**
+   * Whether that many bytes fit without using the space that is reserved for the database and the journal.
+   */
   hasSpace(folder: string, bytes: number): boolean;
 }
 
@@ -68,7 +72,9 @@ const fileOf = (fd: number): DiskFile => ({
   close: () => closeSync(fd),
 });
 
-/** Returns `node:ffi`, without the warning that it is experimental: a restore would print it to the operator. */
+/**
+ * Returns `node:ffi`, without the warning that it is experimental: a restore would print it to the operator.
+ */
 function loadFfi() {
   const { emitWarning } = process;
   process.emitWarning = () => undefined;

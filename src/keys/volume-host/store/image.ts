@@ -21,8 +21,8 @@ const sectorsBuffer = Buffer.allocUnsafeSlow(BLOCK_SIZE);
 const ZEROS = Buffer.alloc(BLOCK_SIZE);
 
 /**
- * Offsets are in bytes, and a range MUST NOT cross a block boundary. Changes are visible at once, and durable after
- * `pool.commit`. Methods throw VolumeError or an error of the system.
+ * Offsets are in bytes, and a range MUST NOT cross a block boundary. Changes are visible at once, and durable
+ * after `pool.commit`. Methods throw VolumeError or an error of the system.
  */
 export class Image {
   readonly id: string;

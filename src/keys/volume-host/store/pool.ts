@@ -1,4 +1,7 @@
-/** The folder of all images under one data key, and the order in which changes reach it (docs/internals/formats/volume.md). */
+/**
+ * The folder of all images under one data key, and the order in which changes reach it
+ * (docs/internals/formats/volume.md).
+ */
 import { basename, dirname, join } from 'node:path';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { VolumeError } from '../errors.ts';
@@ -80,11 +83,13 @@ export class Pool {
     writer: string | undefined,
   ): Promise<void> {
     const { disk, writers } = this.#options;
-    // These steps are the instant of the snapshot. With a new version, the source changes no shared slot in place.
+    // These steps are the instant of the snapshot. With a new version, the source changes no shared slot in
+    // place.
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
     if (!disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
     if (writer !== undefined) writers.requireMapShare(this.#folder, writer, file.length);
-    // No share may stop a backup. A legal order's clone is not even charged, because usage would reveal the order.
+    // No share may stop a backup. A legal order's clone is not even charged, because usage would reveal the
+    // order.
     const payer =
       writer ?? (id.startsWith(CAPTURE_PREFIX) ? writers.payerOf(this.#mapPath(source.id)) : undefined);
     // Clones in other pools must see the charge while this one waits for the disk.
@@ -133,7 +138,10 @@ export class Pool {
     image.file.close();
   }
 
-  /** A map names a slot only when its content is durable, and a slot is reused only when no durable map names it. */
+  /**
+   * A map names a slot only when its content is durable, and a slot is reused only when no durable map names
+   * it.
+   */
   async #writeChanges(): Promise<void> {
     const changes = [...this.#open.values()]
       .map(({ map, file, released }) => ({

@@ -26,7 +26,9 @@ export class Slots {
   readonly #unsynced = new Set<DiskFile>();
   #hasNewFile = false;
   #references: Uint32Array;
-  /** The number of tenants' images that have each slot now. It only decides whether a write counts as growth. */
+  /**
+   * The number of tenants' images that have each slot now. It only decides whether a write counts as growth.
+   */
   #holders: Uint32Array;
   #used = 0;
   /** No slot below this one is free. */
@@ -35,7 +37,9 @@ export class Slots {
   #prefetches = 0;
   /** The number of slots that the files had when they were opened. */
   readonly found: number = 0;
-  /** A map names slots beyond the end. The files must not grow, or that image would show the blocks of others. */
+  /**
+   * A map names slots beyond the end. The files must not grow, or that image would show the blocks of others.
+   */
   isCutShort = false;
 
   /** `names` are the entries of the folder. */
@@ -68,8 +72,9 @@ export class Slots {
   }
 
   /**
-   * Brings a range into the page cache on another thread, so that reads wait for the disk in parallel. While reads hit
-   * the cache it returns undefined, because a change of threads costs more than they do. Errors are left to `read`.
+   * Brings a range into the page cache on another thread, so that reads wait for the disk in parallel. While
+   * reads hit the cache it returns undefined, because a change of threads costs more than they do. Errors are
+   * left to `read`.
    */
   prefetch(slot: number, offset: number, length: number): Promise<unknown> | undefined {
     if (this.#prefetches === 0) return undefined;
@@ -86,8 +91,9 @@ export class Slots {
   }
 
   /**
-   * Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. If the block
-   * takes the place of a slot that no other volume or snapshot has, the writer does not grow, so its share does not apply.
+   * Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. If
+   * the block takes the place of a slot that no other volume or snapshot has, the writer does not grow, so
+   * its share does not apply.
    */
   fill(block: Buffer, writer: string | undefined, replaced: number | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();
@@ -110,7 +116,9 @@ export class Slots {
     for (const slot of slots) if (this.#count(slot, 1) === 1) this.#used += 1;
   }
 
-  /** Records that an image has gained or lost these slots. Unlike `release`, it need not wait for the disk. */
+  /**
+   * Records that an image has gained or lost these slots. Unlike `release`, it need not wait for the disk.
+   */
   countHolder(image: string, slots: Iterable<number>, change: 1 | -1): void {
     if (isTenantImage(image))
       for (const slot of slots) this.#holders[slot] = (this.#holders[slot] ?? 0) + change;

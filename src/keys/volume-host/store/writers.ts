@@ -1,10 +1,12 @@
 /**
- * Counts the blocks that each account has written, and stops it at its default share of the disk (docs/internals/decisions/ledger.md).
+ * Counts the blocks that each account has written, and stops it at its default share of the disk
+ * (docs/internals/decisions/ledger.md).
  *
- * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across accounts, so
- * a slot is charged to the account that filled it, until it is free. Each pool has a file with the writer of each slot.
- * A map can be large too, and each clone copies it, so a file beside it names the account that pays for it.
- * These files are never synced and their errors are ignored: a wrong count must not cost a volume, and decides no access.
+ * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across
+ * accounts, so a slot is charged to the account that filled it, until it is free. Each pool has a file with
+ * the writer of each slot. A map can be large too, and each clone copies it, so a file beside it names the
+ * account that pays for it. These files are never synced and their errors are ignored: a wrong count must not
+ * cost a volume, and decides no access.
  */
 import { basename, join } from 'node:path';
 import { SHARE_RATIO } from '../../../base/files/disk-space.ts';
@@ -22,8 +24,8 @@ const entryOf = (account: string): number => Number(account) + 1;
 const accountOf = (entry: number): string => String(entry - 1).padStart(12, '0');
 
 /**
- * An account's maps may take this part of the free space. Backups copy each map, add a manifest of three times its size,
- * and are never refused. These copies must fit into the space that the share leaves.
+ * An account's maps may take this part of the free space. Backups copy each map, add a manifest of three
+ * times its size, and are never refused. These copies must fit into the space that the share leaves.
  */
 const MAP_SHARE = 1 / 100;
 
@@ -35,7 +37,10 @@ const overShare = (usage: string): VolumeError =>
 
 export class Writers {
   readonly #disk: Disk;
-  /** The content of each pool's file, by the pool's folder. It takes 12 MiB for each TiB, and grows by doubling. */
+  /**
+   * The content of each pool's file, by the pool's folder. It takes 12 MiB for each TiB, and grows by
+   * doubling.
+   */
   readonly #files = new Map<string, Buffer>();
   /** The maps that are charged, by path. */
   readonly #maps = new Map<string, { readonly entry: number; bytes: number }>();

@@ -40,7 +40,10 @@ export class LeaderBackup {
   #hasPruneRequest = true;
   #published: { readonly facts: object; readonly at: number } | undefined;
 
-  /** It MUST be created in the term. `isSaved` returns whether the published position covers all `sync` tables. */
+  /**
+   * It MUST be created in the term. `isSaved` returns whether the published position covers all `sync`
+   * tables.
+   */
   constructor(parts: SharedBackupParts, term: Term, isSaved: () => boolean) {
     this.#parts = parts;
     this.continuous = new ContinuousBackup({

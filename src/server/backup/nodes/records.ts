@@ -29,7 +29,10 @@ export interface PruneRequest {
 export const pruneTable = progressTable.as<PruneRequest>();
 export const PRUNE_ROW = 'prune';
 
-/** The state of `lockholm backup hand-over`, also on a single server. ../stop/hand-over.ts explains the stages. */
+/**
+ * The state of `lockholm backup hand-over`, also on a single server. ../stop/hand-over.ts explains the
+ * stages.
+ */
 export interface HandOverRecord {
   readonly stage: 'draining' | 'failed' | 'closing' | 'done' | 'resuming';
   /** The times at which draining began and fails, in milliseconds since the epoch. */

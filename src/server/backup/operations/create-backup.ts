@@ -12,7 +12,9 @@ export const createBackup = ({ lone, loneBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
-      /** An absolute path on the server: the folder to create, or an existing folder in which to create it. */
+      /**
+       * An absolute path on the server: the folder to create, or an existing folder in which to create it.
+       */
       Path: path,
     }),
     output: structure({ BackupId: text, Path: text }),

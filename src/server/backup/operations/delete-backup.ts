@@ -7,7 +7,9 @@ import { removeBackup } from '../remove.ts';
 import type { BackupParts } from '../status.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 
-/** Deletes a backup's files but keeps its record, because the custody report needs to list what it contained. */
+/**
+ * Deletes a backup's files but keeps its record, because the custody report needs to list what it contained.
+ */
 export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts) =>
   operatorOperation({
     name: 'DeleteBackup',

@@ -23,8 +23,8 @@ import { applyPoints, findMissed } from './roll-forward.ts';
 import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
 
 /**
- * It can be repeated after a kill or an outage, because the choice is removed last. Rejects with BackupError if the
- * choice is not possible; it is then removed too.
+ * It can be repeated after a kill or an outage, because the choice is removed last. Rejects with BackupError
+ * if the choice is not possible; it is then removed too.
  */
 export async function carryOut(choice: Choice, data: string, parts: ReconcilerParts): Promise<void> {
   const newest = choice.way === 'forward' ? await findNewest(parts, true) : undefined;
@@ -70,7 +70,8 @@ async function markRestored(
   const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
   const own = BigInt(inside.head.position);
   const rolled = BigInt(point?.summary.position ?? 0);
-  // The repository may lack revocations that were acknowledged in its outage. The accounts then stay suspended.
+  // The repository may lack revocations that were acknowledged in its outage. The accounts then stay
+  // suspended.
   const after = point && (await readStoredState(inside, parts.postgres, parts.engine));
   const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
   // The first start cannot check the rows that are in no backup, so delete those that could affect a

@@ -12,7 +12,10 @@ import { BackupError } from '../errors.ts';
 import type { Point } from '../repository/point.ts';
 import type { BackupSource } from '../write/source.ts';
 
-/** Rejects with BackupError `behind` if the server that wrote the point is still in another folder of this machine. */
+/**
+ * Rejects with BackupError `behind` if the server that wrote the point is still in another folder of this
+ * machine.
+ */
 export async function refuseCopiedFolder(
   { folder, timeline }: Point,
   source: Pick<BackupSource, 'data' | 'writer' | 'timeline'>,

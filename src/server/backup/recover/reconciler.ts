@@ -62,7 +62,9 @@ export interface Testimony {
   readonly wasServing: boolean;
   /** The nodes that it has seen running. */
   readonly nodes: readonly string[];
-  /** Present if the front has not restarted since. Returns whether a store has every block that it has read. */
+  /**
+   * Present if the front has not restarted since. Returns whether a store has every block that it has read.
+   */
   readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
 }
 
@@ -118,7 +120,10 @@ export class Reconciler {
     [this.#parts, this.#own] = [parts, own];
   }
 
-  /** Rejects if the database or an engine fails. Nothing in the database has changed then, except this node's report. */
+  /**
+   * Rejects if the database or an engine fails. Nothing in the database has changed then, except this node's
+   * report.
+   */
   async attempt(): Promise<Outcome> {
     const { database } = this.#parts;
     if ((await lastRestore(database))?.isComplete === false) return { is: 'waiting' };
@@ -282,7 +287,10 @@ export class Reconciler {
     return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
   }
 
-  /** Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must not be applied. */
+  /**
+   * Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must
+   * not be applied.
+   */
   async #catchUp(
     parts: RollParts,
   ): Promise<{ end: number; leaves?: string } | Omit<Hold, 'isNode'> | undefined> {

@@ -1,6 +1,7 @@
 /**
- * Keeps a single server out of service once it was found behind its repository. Otherwise one operator could name a new
- * repository, or none, and revoked rights would work again. Only a restore ends the hold, and that needs the custodians.
+ * Keeps a single server out of service once it was found behind its repository. Otherwise one operator could
+ * name a new repository, or none, and revoked rights would work again. Only a restore ends the hold, and that
+ * needs the custodians.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';

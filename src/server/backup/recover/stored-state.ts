@@ -43,7 +43,10 @@ export interface Report {
   readonly point: number | null;
 }
 
-/** Returns undefined if no server has used the database yet. Rejects if the seal is wrong, or the journal is damaged. */
+/**
+ * Returns undefined if no server has used the database yet. Rejects if the seal is wrong, or the journal is
+ * damaged.
+ */
 export async function readStoredState(
   inside: InsideGate,
   postgres: PostgresStore,

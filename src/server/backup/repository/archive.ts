@@ -1,4 +1,7 @@
-/** Archives: records, followed by an authenticated summary (docs/internals/formats/backup-repository.md, "Archives"). */
+/**
+ * Archives: records, followed by an authenticated summary (docs/internals/formats/backup-repository.md,
+ * "Archives").
+ */
 
 import { createHash, hash } from 'node:crypto';
 import { assertDefined } from '../../../base/ids.ts';

@@ -1,4 +1,7 @@
-/** A repository in a bucket of another S3 store, which gets only ciphertext: docs/internals/formats/backup-bucket.md. */
+/**
+ * A repository in a bucket of another S3 store, which gets only ciphertext:
+ * docs/internals/formats/backup-bucket.md.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
@@ -27,7 +30,9 @@ const MAX_LISTED = 2_000_000;
 /** Copies are listed in groups, by their encrypted names. */
 const GROUPS = Array.from({ length: 16 }, (_, i) => `files/0${i.toString(16)}`);
 
-/** Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy. */
+/**
+ * Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy.
+ */
 export const generationOfCopy = (objectKey: string): number =>
   Number(/^files\/(\d{1,9})\/0[0-9a-f]\/[\w-]+$/.exec(objectKey)?.[1]);
 

@@ -139,7 +139,9 @@ export class RepositoryCipher {
     yield digest.digest();
   }
 
-  /** Decrypts consecutive chunks, from the one with index `first`. Returns undefined if any is not authentic. */
+  /**
+   * Decrypts consecutive chunks, from the one with index `first`. Returns undefined if any is not authentic.
+   */
   decrypt(
     objectKey: string,
     header: Buffer,

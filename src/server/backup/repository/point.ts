@@ -75,8 +75,9 @@ export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<s
 }
 
 /**
- * Before schema 11, the `outbox` records of a point could also name events that its journal has. Such a point is not
- * restored, but it is still the newest one if 0.3.0 converted the server while its repository was away.
+ * Before schema 11, the `outbox` records of a point could also name events that its journal has. Such a point
+ * is not restored, but it is still the newest one if 0.3.0 converted the server while its repository was
+ * away.
  */
 export const mayRepeatEvents = ({ schema }: Point): boolean => schema < 11;
 

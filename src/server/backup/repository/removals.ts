@@ -47,7 +47,9 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   removePointsBefore(kept: Point): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
-  /** Makes the next copy read the lists of unfinished removals again. It MUST NOT overlap with `removeCopies`. */
+  /**
+   * Makes the next copy read the lists of unfinished removals again. It MUST NOT overlap with `removeCopies`.
+   */
   rereadRemovals(): void;
 }
 

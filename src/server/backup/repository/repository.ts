@@ -7,17 +7,26 @@ import type { Point } from './point.ts';
 
 /** A store of files that never change. It MUST NOT recreate a repository that is missing. */
 export interface Repository {
-  /** Returns the full names of a folder's files, in order. A store may put a copy in any folder that `files` lists. */
+  /**
+   * Returns the full names of a folder's files, in order. A store may put a copy in any folder that `files`
+   * lists.
+   */
   list(folder: string): Promise<readonly string[]>;
   /** Returns the size in bytes, or undefined if there is no such file. */
   size(name: string): Promise<number | undefined>;
   /** Returns fewer bytes only at the end of the file. */
   read(name: string, at: number, size: number): Promise<Buffer>;
-  /** If a point is encrypted for another seal, returns that seal's generation and the outline given to `publish`. */
+  /**
+   * If a point is encrypted for another seal, returns that seal's generation and the outline given to
+   * `publish`.
+   */
   outline(name: string): Promise<{ readonly seal: number; readonly text: string } | undefined>;
   /** Appends to an upload, which has `at` bytes so far. */
   append(upload: Upload, at: number, bytes: Uint8Array): Promise<void>;
-  /** Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is taken. */
+  /**
+   * Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is
+   * taken.
+   */
   publish(upload: Upload, outline?: string): Promise<boolean>;
 }
 
@@ -31,7 +40,10 @@ export interface WritableRepository extends Repository {
   removeEarlierCopies(): Promise<void>;
 }
 
-/** A file that is being written. Until it is published as `name`, it is listed and removed as `id`, in `partial/`. */
+/**
+ * A file that is being written. Until it is published as `name`, it is listed and removed as `id`, in
+ * `partial/`.
+ */
 export interface Upload {
   readonly id: string;
   readonly name: string;
@@ -109,7 +121,10 @@ export const copyName = (path: string): string =>
 export const firstRetained = async (repository: Listing): Promise<number> =>
   pointNumberOf((await listNumbered(repository, 'start')).at(-1) ?? startName(1));
 
-/** Lists the retained points, oldest first. The newest one that was written is listed even if its file is missing. */
+/**
+ * Lists the retained points, oldest first. The newest one that was written is listed even if its file is
+ * missing.
+ */
 export async function listPoints(repository: Listing, first: number): Promise<readonly string[]> {
   const ends = (await listNumbered(repository, 'end')).map((name) => pointName(pointNumberOf(name)));
   const names = new Set([...(await listNumbered(repository, 'points')), ...ends]);

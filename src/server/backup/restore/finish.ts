@@ -57,7 +57,8 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         postdatedKeys,
         promoted: 'no',
       }),
-      // An account that an earlier rollback suspended keeps that suspension, so that `promote` does not resume it.
+      // An account that an earlier rollback suspended keeps that suspension, so that `promote` does not
+      // resume it.
       accounts.map((row) => accountTable.update(row, { suspendedBy: id, ...row.value })),
       await backupRecords(pendingRestore, started, parts),
       clusters.change,

@@ -41,7 +41,10 @@ export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): Lat
   };
 }
 
-/** Yields a line for each call of the account or the operator, and then the totals for objects. Lines are not escaped. */
+/**
+ * Yields a line for each call of the account or the operator, and then the totals for objects. Lines are not
+ * escaped.
+ */
 export async function* describeLaterCalls(lines: AsyncIterable<string>, id: string): AsyncGenerator<string> {
   const counts = new Map<string, number>();
   for await (const line of lines) {

@@ -1,4 +1,7 @@
-/** The file that marks a restored data folder until its first start: docs/internals/formats/backup-repository.md. */
+/**
+ * The file that marks a restored data folder until its first start:
+ * docs/internals/formats/backup-repository.md.
+ */
 
 import { pendingRestorePath } from '../../../base/files/data-files.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
@@ -25,7 +28,10 @@ export interface PendingRestore {
   readonly isRecovery?: true;
   /** See `Point.seal`. */
   readonly seal?: number;
-  /** `filled` and `in-place` mean that the rows are in PostgreSQL. `kept` is a single server that keeps its own data. */
+  /**
+   * `filled` and `in-place` mean that the rows are in PostgreSQL. `kept` is a single server that keeps its
+   * own data.
+   */
   readonly store?: 'filled' | 'in-place' | 'kept';
   /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
@@ -69,7 +75,9 @@ export async function readPendingRestore(data: string): Promise<PendingRestore |
   );
 }
 
-/** Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`. */
+/**
+ * Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`.
+ */
 export async function verifyRestored(
   { proofs, path }: PendingRestore,
   authenticator: RowAuthenticator,

@@ -106,7 +106,9 @@ export async function lastCompleteTime(repository: Repository, target: Point): P
   return undefined;
 }
 
-/** Resolves when the content that was pending at `point` is written, or when the server no longer works on it. */
+/**
+ * Resolves when the content that was pending at `point` is written, or when the server no longer works on it.
+ */
 export async function waitForContent(repository: Repository, point: Point): Promise<void> {
   const summaryOf = async (name: string) =>
     (await openArchive<Point>(repository, name).catch(ignoreDamage))?.summary;

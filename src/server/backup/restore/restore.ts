@@ -94,7 +94,10 @@ export interface RestoreOptions {
   readonly database?: Database | undefined;
   /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
   readonly volumeData?: string | undefined;
-  /** The data folder of a single server whose objects stay in their bucket. Its claim on the bucket is carried over. */
+  /**
+   * The data folder of a single server whose objects stay in their bucket. Its claim on the bucket is carried
+   * over.
+   */
   readonly keepsBucketOf?: string | undefined;
   /** See `PendingRestore.isRecovery`. */
   readonly isRecovery?: true;

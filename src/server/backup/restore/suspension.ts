@@ -1,6 +1,7 @@
 /**
- * The state of a restored server. A backup may predate revocations, so every account is suspended until the operator
- * vouches for it. Until it is promoted, the server is a drill and touches nothing outside its folder.
+ * The state of a restored server. A backup may predate revocations, so every account is suspended until the
+ * operator vouches for it. Until it is promoted, the server is a drill and touches nothing outside its
+ * folder.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';

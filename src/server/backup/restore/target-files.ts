@@ -1,4 +1,6 @@
-/** Writes the files of a folder that is being restored. It blocks, because the command has nothing else to do. */
+/**
+ * Writes the files of a folder that is being restored. It blocks, because the command has nothing else to do.
+ */
 
 import { createHash } from 'node:crypto';
 import { closeSync, constants, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
@@ -36,7 +38,9 @@ export class TargetFiles implements Disposable {
       done += writeSync(file, bytes, done, bytes.length - done, at + done);
   }
 
-  /** Restores a whole file. Returns false, and leaves no file, if its copy is missing, damaged or replaced. */
+  /**
+   * Restores a whole file. Returns false, and leaves no file, if its copy is missing, damaged or replaced.
+   */
   async copy(
     repository: Repository,
     { path, sha256 }: Pick<FileRef, 'path' | 'sha256'>,

@@ -80,8 +80,8 @@ export async function findLoadedRestore(
 }
 
 /**
- * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the data folder
- * belongs to the restore of another store.
+ * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the
+ * data folder belongs to the restore of another store.
  */
 export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
   const pendingRestore = await readPendingRestore(data);

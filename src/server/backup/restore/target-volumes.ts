@@ -1,4 +1,6 @@
-/** The data folder of a new `lockholm volume host`. It is filled in place, because it is often a mount point. */
+/**
+ * The data folder of a new `lockholm volume host`. It is filled in place, because it is often a mount point.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, rm } from 'node:fs/promises';

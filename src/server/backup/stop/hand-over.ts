@@ -83,7 +83,9 @@ export class HandOver {
     for (const listener of this.#listeners) listener();
   });
 
-  /** Calls `listener` after each load, before any call sees the new state. Returns a function that removes it. */
+  /**
+   * Calls `listener` after each load, before any call sees the new state. Returns a function that removes it.
+   */
   onLoad(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

@@ -1,4 +1,7 @@
-/** Moves a hand-over through the stages that hand-over.ts describes. Each step can be repeated, also by another leader. */
+/**
+ * Moves a hand-over through the stages that hand-over.ts describes. Each step can be repeated, also by
+ * another leader.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -44,7 +47,10 @@ export function runHandOvers(parts: HandOverParts): () => Promise<void> {
   };
 }
 
-/** Returns a function that pauses or resumes volumes and local HSMs as the row requires, and resolves when they have. */
+/**
+ * Returns a function that pauses or resumes volumes and local HSMs as the row requires, and resolves when
+ * they have.
+ */
 function hostPauser({ handOver, attachments, localHsms }: HandOverParts): () => Promise<unknown> {
   let wasPaused: boolean | undefined = false;
   let applied: Promise<unknown> = Promise.resolve();

@@ -1,4 +1,7 @@
-/** A capture is the content of a volume or snapshot at one instant, for backups: docs/internals/formats/volume-capture.md. */
+/**
+ * A capture is the content of a volume or snapshot at one instant, for backups:
+ * docs/internals/formats/volume-capture.md.
+ */
 
 import { hash } from 'node:crypto';
 import type { VolumeCalls, VolumeClient } from '../../../keys/volume-host/client.ts';

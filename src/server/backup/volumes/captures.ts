@@ -163,7 +163,9 @@ export class Captures {
     });
   }
 
-  /** Returns whether the earlier captures of the disk are obsolete, because it has a new one or was deleted. */
+  /**
+   * Returns whether the earlier captures of the disk are obsolete, because it has a new one or was deleted.
+   */
   async #takeIfDue(
     pass: Pass,
     disk: Disk,
@@ -209,8 +211,8 @@ export class Captures {
   }
 
   /**
-   * Takes a differential capture, and passes it to `save`. Its row then replaces those of the volume's earlier differential
-   * captures. Rejects if the base was dropped meanwhile.
+   * Takes a differential capture, and passes it to `save`. Its row then replaces those of the volume's
+   * earlier differential captures. Rejects if the base was dropped meanwhile.
    */
   async takeDifferential(
     volume: Disk,

@@ -87,7 +87,10 @@ export class VolumeChanges {
     await Promise.all([this.#parts.source.captures.takeMissing(), this.#refreshAll(isIdle, writePoint)]);
   }
 
-  /** Like `round`, but covers every write before this call. Returns the ids of the disks that could not be captured. */
+  /**
+   * Like `round`, but covers every write before this call. Returns the ids of the disks that could not be
+   * captured.
+   */
   async drain(writePoint: WritePoint): Promise<readonly string[]> {
     const { captures } = this.#parts.source;
     // A capture that ends later would leave content to copy.
@@ -174,7 +177,10 @@ export class VolumeChanges {
     }, id);
   }
 
-  /** Takes a differential capture if one is needed. Returns its base, or undefined if the volume has no full capture yet. */
+  /**
+   * Takes a differential capture if one is needed. Returns its base, or undefined if the volume has no full
+   * capture yet.
+   */
   async #refresh(
     volume: Disk,
     own: readonly Capture[],
@@ -238,7 +244,10 @@ export class VolumeChanges {
   }
 }
 
-/** Calls `work` for each item, with at most `limit` calls at a time. After a failure it begins no more, and rejects. */
+/**
+ * Calls `work` for each item, with at most `limit` calls at a time. After a failure it begins no more, and
+ * rejects.
+ */
 async function inParallel<T>(
   limit: number,
   items: Iterable<T>,

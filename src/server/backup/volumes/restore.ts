@@ -35,7 +35,10 @@ export interface RestoredVolumes {
   /** The time of each volume's content, in milliseconds since the epoch. */
   readonly volumeTimes: Readonly<Record<string, number>>;
   readonly losses: readonly string[];
-  /** The creation times of the volumes and snapshots that the server had not captured yet. Each is among the losses. */
+  /**
+   * The creation times of the volumes and snapshots that the server had not captured yet. Each is among the
+   * losses.
+   */
   readonly uncaptured: readonly number[];
   /** The ids of the volumes, snapshots and captures that the host has. */
   readonly images: readonly string[];
@@ -133,7 +136,10 @@ function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): Loaded
   return kind === 'volume' || best?.missing === 0 ? best : undefined;
 }
 
-/** Writes each full capture as its difference from the one before it in its pool, so that they share blocks again. */
+/**
+ * Writes each full capture as its difference from the one before it in its pool, so that they share blocks
+ * again.
+ */
 async function* loadCaptures(
   repository: Repository,
   host: VolumeCalls,

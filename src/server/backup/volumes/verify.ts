@@ -1,4 +1,7 @@
-/** Checks the differential captures of the newest point. No content index names them, so they are found by their rows. */
+/**
+ * Checks the differential captures of the newest point. No content index names them, so they are found by
+ * their rows.
+ */
 
 import { decodeRow } from '../../platform/database/row-content.ts';
 import { collectDamage, damagedFile, ignoreDamage } from '../errors.ts';

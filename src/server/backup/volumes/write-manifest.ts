@@ -1,4 +1,6 @@
-/** Writes the manifest of a frozen image. The host hashes only the blocks that no earlier manifest describes. */
+/**
+ * Writes the manifest of a frozen image. The host hashes only the blocks that no earlier manifest describes.
+ */
 
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';

@@ -14,7 +14,10 @@ import { type Point, rowOfRecord } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import type { BackupSource, SealedSource } from './source.ts';
 
-/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote it. */
+/**
+ * Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote
+ * it.
+ */
 export async function openAuthentic<Summary>(
   repository: Repository,
   name: string,

@@ -1,4 +1,6 @@
-/** The continuous backup as the rest of the server sees it, whether this process writes it or the leader does. */
+/**
+ * The continuous backup as the rest of the server sees it, whether this process writes it or the leader does.
+ */
 
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
@@ -49,7 +51,10 @@ export interface Backup {
   readonly state: BackupState;
   /** Undefined unless this process writes the repository now. */
   readonly writer: BackupWriter | undefined;
-  /** Resolves when the repository has been compared with the server, or has proved unavailable. It can be repeated. */
+  /**
+   * Resolves when the repository has been compared with the server, or has proved unavailable. It can be
+   * repeated.
+   */
   start(): Promise<void>;
   stop(): Promise<void>;
   /** Returns the newest point, without writing to the repository. */

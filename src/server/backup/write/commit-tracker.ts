@@ -127,8 +127,8 @@ export class CommitTracker {
   };
 
   /**
-   * Waits until what a call changed, and the key material that it used, are in the repository. In an outage it rejects
-   * only for new key material.
+   * Waits until what a call changed, and the key material that it used, are in the repository. In an outage
+   * it rejects only for new key material.
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.backup === undefined || (this.#saved === this.#commits && this.#unsaved.size === 0))

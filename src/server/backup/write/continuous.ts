@@ -137,7 +137,10 @@ export class ContinuousBackup implements Backup {
     return this.#stopPolling !== undefined && !this.isDown && !this.#isStopped && !this.#parts.isClosed();
   }
 
-  /** Starts writing. Resolves when the repository has been compared with the server, or has proved unavailable. */
+  /**
+   * Starts writing. Resolves when the repository has been compared with the server, or has proved
+   * unavailable.
+   */
   async start(): Promise<void> {
     this.#stopPolling ??= repeat(POLL_MS, () => this.#tick());
     await this.#wait(() => this.#open());

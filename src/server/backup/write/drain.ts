@@ -19,7 +19,10 @@ export interface DrainParts {
 
 const LOST = 'some content is lost or damaged, and lockholm backup verify names it';
 
-/** Settles like `work`, but rejects with the result of `reason` if the signal aborts first. The work then continues. */
+/**
+ * Settles like `work`, but rejects with the result of `reason` if the signal aborts first. The work then
+ * continues.
+ */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: () => string): Promise<T> {
   const aborted = Promise.withResolvers<never>();
   const giveUp = (): void => aborted.reject(new BackupError('unavailable', reason()));

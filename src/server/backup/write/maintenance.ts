@@ -1,4 +1,6 @@
-/** The upkeep of a repository during a session: it takes the snapshots that are due, and prunes old points. */
+/**
+ * The upkeep of a repository during a session: it takes the snapshots that are due, and prunes old points.
+ */
 
 import { DAY_MS } from '../../../base/clock.ts';
 import { assertDefined } from '../../../base/ids.ts';

@@ -123,7 +123,10 @@ export class PointWriter {
     for (const cut of this.#cuts) void this.#release(cut);
   }
 
-  /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See `Point.isFinal`. */
+  /**
+   * Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
+   * `Point.isFinal`.
+   */
   async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
     // Register the work before the cut. Otherwise content could be removed after the cut, without waiting for
     // its copy.

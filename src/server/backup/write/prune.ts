@@ -32,7 +32,10 @@ export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
   readonly lost: number | undefined;
 }
 
-/** Returns the retained snapshots, oldest first, without those that are damaged or whose point was never written. */
+/**
+ * Returns the retained snapshots, oldest first, without those that are damaged or whose point was never
+ * written.
+ */
 export async function listSnapshots(
   repository: Repository,
   source: BackupSource,
@@ -90,7 +93,9 @@ export class Pruner {
     };
   }
 
-  /** Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap. */
+  /**
+   * Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap.
+   */
   async prune(kept: Point, writer: Pick<PointWriter, 'copied' | 'head'>): Promise<void> {
     const { repository } = this;
     const content = assertDefined(kept.content ?? undefined, 'content index');

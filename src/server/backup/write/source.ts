@@ -37,7 +37,10 @@ export interface BackupSource extends Tables {
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   /** Whether the server is one of the nodes on a database. */
   readonly isNode: boolean;
-  /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */
+  /**
+   * Whether the server has a repository. If not, captures last only as long as a lone snapshot is being
+   * written.
+   */
   readonly isContinuous: boolean;
   /** See `ServiceContent.listedFiles`. */
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;

@@ -1,4 +1,7 @@
-/** Checks segment files before their entries get MACs: docs/internals/formats/journal-segments.md, "Conversion". */
+/**
+ * Checks segment files before their entries get MACs: docs/internals/formats/journal-segments.md,
+ * "Conversion".
+ */
 import type { Log } from '../../../base/log.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
 import { ENTRY_LOST, leafHash, parseEnvelope } from '../../../verify/log/entry.ts';
@@ -36,8 +39,8 @@ const contradicts = (folder: string, what: string): JournalError =>
   );
 
 /**
- * Rejects unless the tree has the entry, or does not cover it. Before the index `lastSegment`, a repair may have put a
- * placeholder in its place; then this returns true.
+ * Rejects unless the tree has the entry, or does not cover it. Before the index `lastSegment`, a repair may
+ * have put a placeholder in its place; then this returns true.
  */
 export async function checkLeaf(
   { tree, first }: Leaves,
@@ -55,8 +58,8 @@ export async function checkLeaf(
 }
 
 /**
- * Checks the chain by which each segment vouches for the one before it. Only the last segment of a backup is in an
- * archive with a MAC. A repair breaks the chain, so all entries before a break must be in the tree.
+ * Checks the chain by which each segment vouches for the one before it. Only the last segment of a backup is
+ * in an archive with a MAC. A repair breaks the chain, so all entries before a break must be in the tree.
  */
 export async function checkChain(
   folder: string,

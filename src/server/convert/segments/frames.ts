@@ -1,6 +1,6 @@
 /**
- * Records of a journal file: u32 length of the payload, u32 that identifies the write that appended it, payload.
- * Big-endian. docs/internals/formats/journal-segments.md, "Records".
+ * Records of a journal file: u32 length of the payload, u32 that identifies the write that appended it,
+ * payload. Big-endian. docs/internals/formats/journal-segments.md, "Records".
  */
 import type { FileHandle } from 'node:fs/promises';
 
@@ -8,7 +8,10 @@ export const FRAME_HEAD = 8;
 const CHUNK = 1024 * 1024;
 
 export interface Frame {
-  /** The write that appended the record. A write is identified by the number of its first record in the segment. */
+  /**
+   * The write that appended the record. A write is identified by the number of its first record in the
+   * segment.
+   */
   readonly origin: number;
   /** Whether the payload was erased, that is overwritten with zeros on purpose (top bit of the length). */
   readonly erased: boolean;
@@ -17,7 +20,10 @@ export interface Frame {
 }
 export const ERASED = 0x8000_0000;
 
-/** Parses the frame at `at`. Returns `short` if its end is missing, and `bad` if no record can have such a length. */
+/**
+ * Parses the frame at `at`. Returns `short` if its end is missing, and `bad` if no record can have such a
+ * length.
+ */
 export function parseFrame(buffer: Buffer, at: number, max: number): Frame | 'short' | 'bad' {
   const left = buffer.length - at;
   if (left < FRAME_HEAD) return 'short';

@@ -1,4 +1,7 @@
-/** Reads a folder of segment files in order, and checks every hash: docs/internals/formats/journal-segments.md. */
+/**
+ * Reads a folder of segment files in order, and checks every hash:
+ * docs/internals/formats/journal-segments.md.
+ */
 import { join } from 'node:path';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 import { listIfExists } from '../../../base/files/missing-files.ts';
@@ -31,7 +34,10 @@ export const readHeaders = async (folder: string): Promise<readonly SegmentHeade
     return reader.header;
   });
 
-/** Yields the entries from `from` on. Only the last segment may end in a torn write. Rejects with JournalError. */
+/**
+ * Yields the entries from `from` on. Only the last segment may end in a torn write. Rejects with
+ * JournalError.
+ */
 export async function* readSegments(folder: string, from = 0): AsyncGenerator<JournalEntry> {
   const segments = await listSegments(folder);
   for (const [i, first] of segments.entries()) {

@@ -1,4 +1,7 @@
-/** Encodes entries as the records of a segment's two files: docs/internals/formats/journal-segments.md, "Records". */
+/**
+ * Encodes entries as the records of a segment's two files: docs/internals/formats/journal-segments.md,
+ * "Records".
+ */
 
 import { eventId, leafHash, SALT_SIZE } from '../../../verify/log/entry.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';

@@ -70,10 +70,14 @@ export function encodeSegmentHeader(kind: FileKind, header: SegmentHeader): Buff
 const matchesHash = (header: Buffer): boolean =>
   hash('sha256', header.subarray(0, CHECKED), 'buffer').equals(header.subarray(CHECKED, HEADER_SIZE));
 
-/** Whether an intact header has an earlier version. Its records would be mistaken for torn writes or damage. */
+/**
+ * Whether an intact header has an earlier version. Its records would be mistaken for torn writes or damage.
+ */
 const isEarlierSegment = (header: Buffer): boolean => header.readUInt32BE(8) < VERSION && matchesHash(header);
 
-/** Parses and checks a header. Throws EarlierFormError, or JournalError `corrupt` if it is damaged or newer. */
+/**
+ * Parses and checks a header. Throws EarlierFormError, or JournalError `corrupt` if it is damaged or newer.
+ */
 export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string): SegmentHeader {
   const refuse = (why: string) => damaged(path, 0, why);
   if (bytes.length < HEADER_SIZE) throw refuse('its header is cut off');

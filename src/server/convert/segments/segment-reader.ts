@@ -52,7 +52,9 @@ const HASH_HEX = 64;
 /** Zeros that overwrite an erased body. */
 const ZEROS = Buffer.alloc(BODY_MAX);
 
-/** A cursor over a segment's records. It stops at the first incomplete or damaged record, and MUST be closed. */
+/**
+ * A cursor over a segment's records. It stops at the first incomplete or damaged record, and MUST be closed.
+ */
 export class SegmentReader {
   readonly folder: string;
   readonly header: SegmentHeader;
@@ -187,7 +189,10 @@ function bodyHash(log: Frame): string {
   return log.payload.toString('latin1', at, at + HASH_HEX);
 }
 
-/** Whether the creation of a segment was interrupted: it has no records, and a header is missing or incomplete. */
+/**
+ * Whether the creation of a segment was interrupted: it has no records, and a header is missing or
+ * incomplete.
+ */
 export async function isPartlyCreated(folder: string, first: number): Promise<boolean> {
   const sizeOf = async (kind: FileKind) =>
     (await stat(segmentPath(folder, first, kind)).catch(ignoreMissing))?.size ?? 0;

@@ -1,10 +1,11 @@
 /**
- * Distinguishes a torn write from damage. The journal writes one batch at a time to both files, over zeros, and begins
- * the next only when both are durable. So a kill or a power cut may leave sectors of the last write unwritten, but no
- * part of a later write. Anything else is damage, which is never truncated: docs/internals/formats/journal-segments.md, "Recovery".
+ * Distinguishes a torn write from damage. The journal writes one batch at a time to both files, over zeros,
+ * and begins the next only when both are durable. So a kill or a power cut may leave sectors of the last
+ * write unwritten, but no part of a later write. Anything else is damage, which is never truncated:
+ * docs/internals/formats/journal-segments.md, "Recovery".
  *
- * No server of 0.3.0 writes such files itself. This stays because 0.3.0 read every restored folder by these rules, and
- * its backups continue segments that commit 3af76ff0 began.
+ * No server of 0.3.0 writes such files itself. This stays because 0.3.0 read every restored folder by these
+ * rules, and its backups continue segments that commit 3af76ff0 began.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { SALT_SIZE } from '../../../verify/log/entry.ts';
@@ -20,8 +21,8 @@ const ZEROS = Buffer.alloc(64 * 1024);
 const CLOSING_BRACE = 0x7d;
 
 /**
- * How to find a record if the one before it is lost. JSON contains no control characters, so it cannot look like a
- * frame head.
+ * How to find a record if the one before it is lost. JSON contains no control characters, so it cannot look
+ * like a frame head.
  */
 const RECORDS = {
   log: {
@@ -38,7 +39,10 @@ const RECORDS = {
   },
 } as const;
 
-/** Returns the size of the torn write after the reader's last record. Throws the reader's error if it is damage. */
+/**
+ * Returns the size of the torn write after the reader's last record. Throws the reader's error if it is
+ * damage.
+ */
 export async function measureTornWrite(reader: SegmentReader): Promise<Sizes> {
   const { stop } = reader;
   const rest = await restOf(reader);
@@ -60,8 +64,8 @@ export async function isAtEnd(reader: SegmentReader): Promise<boolean> {
 }
 
 /**
- * Whether the record at the start of `rest`, which is at `offset` of its file, reaches into a sector that was never
- * written: one that reads as zeros, or lies beyond the file's end.
+ * Whether the record at the start of `rest`, which is at `offset` of its file, reaches into a sector that was
+ * never written: one that reads as zeros, or lies beyond the file's end.
  */
 function lacksSector(rest: Buffer, offset: number, max: number): boolean {
   const frame = parseFrame(rest, 0, max);
@@ -76,8 +80,9 @@ function lacksSector(rest: Buffer, offset: number, max: number): boolean {
 }
 
 /**
- * Returns how many leading bytes of a record are legitimately zero: the two high bytes of its length, unless it is a
- * long body. A long body that lost those bytes parses as a shorter one, but without the closing brace.
+ * Returns how many leading bytes of a record are legitimately zero: the two high bytes of its length, unless
+ * it is a long body. A long body that lost those bytes parses as a shorter one, but without the closing
+ * brace.
  */
 const zerosOfLength = ({ payload }: Frame, max: number): number =>
   max <= 0xffff || payload.at(-1) === CLOSING_BRACE ? 2 : 0;

@@ -1,4 +1,6 @@
-/** Turns the proofs of an answer into graphs, which show how far the actor gets and where a remedy cuts in. */
+/**
+ * Turns the proofs of an answer into graphs, which show how far the actor gets and where a remedy cuts in.
+ */
 
 import type { Diagram, DiagramNode, NodeKind } from '../../../base/aws/shapes/lockholm.ts';
 import type { Actor } from '../../../custody/actors.ts';
@@ -25,7 +27,10 @@ export interface Drawing {
   readonly changes: readonly Change[];
 }
 
-/** Returns the diagram of the deciding question, then those of the other questions that the actor can contribute to. */
+/**
+ * Returns the diagram of the deciding question, then those of the other questions that the actor can
+ * contribute to.
+ */
 export function diagramsOf(drawing: Drawing): readonly Diagram[] {
   const { ladder, standing } = drawing;
   const actor = ladder.withoutYours(drawing.actor);

@@ -12,8 +12,8 @@ import { isActorKind } from '../rate/find-actors.ts';
 import { isPerson, type Person, parsePerson } from '../subjects/person-name.ts';
 
 /**
- * Returns undefined if `who` is another kind of name. Rejects with SubjectError if the user or role does not exist,
- * because a misspelled name must not yield "No".
+ * Returns undefined if `who` is another kind of name. Rejects with SubjectError if the user or role does not
+ * exist, because a misspelled name must not yield "No".
  */
 export async function findCaller(sources: Sources, who: string): Promise<NamedCaller | undefined> {
   const { rows, viewer, declared } = sources;

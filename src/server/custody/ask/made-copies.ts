@@ -1,4 +1,7 @@
-/** Finds all other subjects that hold a subject's data: copies in keys, buckets and pools of blocks, and keys that left a cluster. */
+/**
+ * Finds all other subjects that hold a subject's data: copies in keys, buckets and pools of blocks, and keys
+ * that left a cluster.
+ */
 
 import { actorsOf } from '../../../custody/actors.ts';
 import { recorded, withBasis } from '../../../custody/basis.ts';
@@ -51,8 +54,8 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
 }
 
 /**
- * Returns every other subject that holds some of this one's data. A new kind of subject does not compile until it says
- * how its data can leave.
+ * Returns every other subject that holds some of this one's data. A new kind of subject does not compile
+ * until it says how its data can leave.
  */
 async function holdersOf(
   sources: Sources,

@@ -1,6 +1,6 @@
 /**
- * Puts a proof into one phrase that follows "can": what is obtained, and in which machine or place. Every word comes
- * from a step of the proof, so the phrase cannot describe a path that the facts do not have.
+ * Puts a proof into one phrase that follows "can": what is obtained, and in which machine or place. Every
+ * word comes from a step of the proof, so the phrase cannot describe a path that the facts do not have.
  */
 
 import type { Step } from '../../../custody/explain.ts';
@@ -141,7 +141,9 @@ const secrets = new Map([
   ['volume-host-key', 'the volume host’s key'],
 ]);
 
-/** Names the secret that a step yields, and its source. `near` is a place that the phrase has already named. */
+/**
+ * Names the secret that a step yields, and its source. `near` is a place that the phrase has already named.
+ */
 function secretWords(judged: Judged, step: Step | undefined, near?: string): string {
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';

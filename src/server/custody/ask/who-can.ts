@@ -18,7 +18,9 @@ export interface Permitted {
   readonly paths: ReadonlyMap<string, Path>;
 }
 
-/** The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException. */
+/**
+ * The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException.
+ */
 export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
   const gate = await findGate(sources.rows, action, name);
   const paths = new Map(await (await Reach.open(sources)).whoCan(gate));

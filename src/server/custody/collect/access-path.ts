@@ -53,7 +53,8 @@ export interface AccessPath {
 }
 
 /**
- * Permits to treat as removed. `collector.collect(question, cuts)` returns the facts and `paths` that would remain.
+ * Permits to treat as removed. `collector.collect(question, cuts)` returns the facts and `paths` that would
+ * remain.
  */
 export type Cuts = readonly Permit[];
 

@@ -1,11 +1,11 @@
 /**
- * Completes the facts of one subject with the declared set-up: who is the owner's, whose each machine is, and who is
- * under which law. It runs once, after every collector and after the search for copies, so that it covers each party
- * and machine that they add.
+ * Completes the facts of one subject with the declared set-up: who is the owner's, whose each machine is, and
+ * who is under which law. It runs once, after every collector and after the search for copies, so that it
+ * covers each party and machine that they add.
  *
- * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it is known to
- * work for them. Custodians, the holders of seal slots and parties of unknown owner stay under every law until they get
- * one of their own.
+ * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it
+ * is known to work for them. Custodians, the holders of seal slots and parties of unknown owner stay under
+ * every law until they get one of their own.
  */
 
 import { assumed, recorded, withBasis } from '../../../custody/basis.ts';

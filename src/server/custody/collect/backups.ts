@@ -1,6 +1,6 @@
 /**
- * Models server backups as places. Equivalent backups form one place, so a year of daily backups yields only a few
- * places and the same verdicts.
+ * Models server backups as places. Equivalent backups form one place, so a year of daily backups yields only
+ * a few places and the same verdicts.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../custody/basis.ts';
@@ -11,7 +11,10 @@ import type { People } from './people.ts';
 import { type StoredSecret, storedIn } from './secrets.ts';
 import type { KnownBackup, Machine } from './sources.ts';
 
-/** Whether the storage period overlaps the writing of the backup. An unknown completion time counts as unbounded. */
+/**
+ * Whether the storage period overlaps the writing of the backup. An unknown completion time counts as
+ * unbounded.
+ */
 const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
   begin.time <= (completed ?? Number.POSITIVE_INFINITY) && (end === undefined || end.time >= created);
 
@@ -123,8 +126,8 @@ function contents({ place, backups: [first], secrets }: BackupGroup): readonly F
 }
 
 /**
- * Returns the facts that let staff use keys from a backup, even destroyed ones: staff can restore the backup, start a
- * server on it with the local seal, and create an access key.
+ * Returns the facts that let staff use keys from a backup, even destroyed ones: staff can restore the backup,
+ * start a server on it with the local seal, and create an access key.
  */
 export function restoringFacts(
   groups: readonly BackupGroup[],

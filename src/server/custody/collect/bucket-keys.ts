@@ -1,6 +1,6 @@
 /**
- * Facts about bucket keys. They encrypt the headers and metadata of objects, whatever key protects the content. They
- * are wrapped under the account's S3 root, and the front caches them in plaintext after use.
+ * Facts about bucket keys. They encrypt the headers and metadata of objects, whatever key protects the
+ * content. They are wrapped under the account's S3 root, and the front caches them in plaintext after use.
  */
 
 import type { AccountId } from '../../../base/ids.ts';

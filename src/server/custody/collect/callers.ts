@@ -68,7 +68,10 @@ export class Callers {
     return this.#parts.reach;
   }
 
-  /** Returns the party that an origin belongs to: the one that is declared under its id or name, or a placeholder. */
+  /**
+   * Returns the party that an origin belongs to: the one that is declared under its id or name, or a
+   * placeholder.
+   */
   partyOf(origin: string): string {
     const placeholder =
       origin === ANY_ACCOUNT ? 'any account' : isAccount(origin) ? `account ${origin}` : origin;
@@ -268,7 +271,9 @@ export class Callers {
     );
   }
 
-  /** A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it. */
+  /**
+   * A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it.
+   */
   untiedFacts(facts: readonly Fact[]): readonly Fact[] {
     const candidates = this.#parts.people.each('party').filter(({ kind }) => !tiedByKind.includes(kind));
     if (candidates.length === 0) return [];

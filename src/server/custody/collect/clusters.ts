@@ -258,7 +258,10 @@ export class Clusters implements HsmFacts {
     };
   }
 
-  /** Treats the cluster as unattended as soon as one of its HSMs is, because the row is updated slightly later. */
+  /**
+   * Treats the cluster as unattended as soon as one of its HSMs is, because the row is updated slightly
+   * later.
+   */
   #withActualMode(cluster: ClusterRecord): ClusterRecord {
     const isUnattended = cluster.hsms.some(({ id }) => this.#parts.isUnattended(id));
     return isUnattended ? { ...cluster, start: 'unattended' } : cluster;
@@ -299,7 +302,10 @@ export class Clusters implements HsmFacts {
       }));
   }
 
-  /** Returns the HSMs that are not zeroized. Local HSMs run as the server's user and keep files in its data folder. */
+  /**
+   * Returns the HSMs that are not zeroized. Local HSMs run as the server's user and keep files in its data
+   * folder.
+   */
   #members(
     cluster: ClusterRecord,
     hsms: readonly HsmRecord[],
@@ -325,8 +331,8 @@ export class Clusters implements HsmFacts {
   }
 
   /**
-   * Returns since when all HSMs have been locked, or undefined if one is unlocked or the seal can unlock it. For a
-   * cluster without HSMs, it returns the time of its deletion or last backup.
+   * Returns since when all HSMs have been locked, or undefined if one is unlocked or the seal can unlock it.
+   * For a cluster without HSMs, it returns the time of its deletion or last backup.
    */
   #closedSince(cluster: ClusterRecord, members: readonly HsmMember[], backups: readonly BackupRecord[]) {
     // A device stays usable with its PIN while the HSMs are locked, and after they are deleted.
@@ -349,7 +355,10 @@ const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUse
 const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>
   Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 
-/** An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover it. */
+/**
+ * An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover
+ * it.
+ */
 const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
   deleted !== undefined && deleted <= erased;
 

@@ -94,7 +94,9 @@ export class Collector {
     this.#common = common;
   }
 
-  /** Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again. */
+  /**
+   * Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again.
+   */
   static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
     return new Collector(sources, await readCommon(sources, again, reach));
   }

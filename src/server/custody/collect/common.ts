@@ -1,4 +1,6 @@
-/** Reads the data that all subjects of a page share: the machine, the declarations, backups and principals. */
+/**
+ * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
+ */
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';

@@ -14,14 +14,19 @@ import type { Sources } from './sources.ts';
 
 /** One export of key material from an HSM. */
 export interface HsmExport extends Export {
-  /** The KMS keys that imported it, as `<account>/<region>/<key id>/<material id>`. If empty, its holder is unknown. */
+  /**
+   * The KMS keys that imported it, as `<account>/<region>/<key id>/<material id>`. If empty, its holder is
+   * unknown.
+   */
   readonly arrivedIn: readonly string[];
 }
 
 /** Keyed by the lineage id that identifies a material in HSMs. */
 export type HsmExports = ReadonlyMap<string, readonly HsmExport[]>;
 
-/** Returns the exports of a material, each with the keys that imported it. `account` is the cluster's owner. */
+/**
+ * Returns the exports of a material, each with the keys that imported it. `account` is the cluster's owner.
+ */
 export const hsmExportsOf = async (
   rows: Rows,
   account: AccountId,

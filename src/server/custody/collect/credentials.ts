@@ -24,7 +24,9 @@ export interface AccountCredentials {
   readonly credentials: readonly Credentials[];
 }
 
-/** Returns the facts about the access keys of the subject's own account. They are modelled as a single secret. */
+/**
+ * Returns the facts about the access keys of the subject's own account. They are modelled as a single secret.
+ */
 export function credentialFacts(
   people: People,
   machine: Machine,
@@ -72,7 +74,10 @@ export function otherAccountFacts(
   ];
 }
 
-/** Returns where the account's access keys are in clear. Staff count as keepers, because they can create new ones. */
+/**
+ * Returns where the account's access keys are in clear. Staff count as keepers, because they can create new
+ * ones.
+ */
 function placesOf(
   people: People,
   machine: Machine,

@@ -28,7 +28,10 @@ const ONLY_DESTROY: readonly string[] = ['clock', 'erase-backups'] satisfies rea
 
 const sizeOf = (quorum: Quorum): number => approvingRoles.reduce((sum, role) => sum + (quorum[role] ?? 0), 0);
 
-/** Returns the smallest quorum with which a requester could come to read content, and the size of that coalition. */
+/**
+ * Returns the smallest quorum with which a requester could come to read content, and the size of that
+ * coalition.
+ */
 export function weakestQuorum({ actions }: Rules): { readonly quorum: Quorum; readonly persons: number } {
   const [quorum = {}] = Object.entries(actions)
     .flatMap(([action, each]) => (ONLY_DESTROY.includes(action) ? [] : each))
@@ -79,7 +82,8 @@ export function withCustodians(
   const { custodians, people, machine, credentials } = context;
   if (custodians === undefined) return facts;
   const staff = people.of('staff');
-  // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other accounts.
+  // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other
+  // accounts.
   const olderAccessKeys = credentials.filter(({ created }) => created <= custodians.established);
   const inSession = accountsWithOlderSessions(context.callers.reach.issued, custodians.established, sources);
   const accounts = [...olderAccessKeys.map(({ account }) => account), ...inSession];

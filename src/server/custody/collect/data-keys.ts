@@ -6,7 +6,10 @@ import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { KeyHistory } from './key-history.ts';
 import type { Sources } from './sources.ts';
 
-/** Counts the outputs of each KMS key from the journal. An S3 root has no events; its objects are counted in the store. */
+/**
+ * Counts the outputs of each KMS key from the journal. An S3 root has no events; its objects are counted in
+ * the store.
+ */
 export async function keyOutputsOf(
   sources: Sources,
   keys: readonly KeyHistory[],

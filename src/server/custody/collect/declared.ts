@@ -1,4 +1,6 @@
-/** Converts the declarations in the settings to facts, and checks them against the server's own observations. */
+/**
+ * Converts the declarations in the settings to facts, and checks them against the server's own observations.
+ */
 
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
 import { partiesIn } from '../../../custody/defaults.ts';
@@ -54,12 +56,15 @@ export interface CheckedDeclarations {
   readonly warnings: readonly string[];
 }
 
-/** The machine that the server runs on, whatever it is called. With several nodes, it is each of their hosts. */
+/**
+ * The machine that the server runs on, whatever it is called. With several nodes, it is each of their hosts.
+ */
 export const THIS = 'this';
 
 /**
- * Validates declarations, which never override what the server observes. If a declaration gives a party access to
- * something unknown, it is read as access to the server itself, so that a typo cannot hide that access.
+ * Validates declarations, which never override what the server observes. If a declaration gives a party
+ * access to something unknown, it is read as access to the server itself, so that a typo cannot hide that
+ * access.
  */
 export function checkDeclarations(given: readonly Fact[], known: KnownNames): CheckedDeclarations {
   const declared = withOneNameForAccounts(given, known);
@@ -227,7 +232,9 @@ const fields: Readonly<Record<string, Named>> = {
   place: { kind: 'place', all: ({ places }) => places, worst: () => DATA_FOLDER },
   secret: { kind: 'secret', all: ({ secrets }) => secrets, worst: () => SEAL },
 };
-/** Facts that give a party access. All others restrict access, and are ignored if they name something unknown. */
+/**
+ * Facts that give a party access. All others restrict access, and are ignored if they name something unknown.
+ */
 const grantingFacts: readonly FactName[] = [
   'root',
   'provider',

@@ -1,4 +1,7 @@
-/** Finds every place and key under which the content of a volume or snapshot is: docs/internals/decisions/custody-inventory.md#volumes. */
+/**
+ * Finds every place and key under which the content of a volume or snapshot is:
+ * docs/internals/decisions/custody-inventory.md#volumes.
+ */
 
 import { enforced, recorded, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../custody/facts.ts';

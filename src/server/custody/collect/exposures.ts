@@ -31,8 +31,8 @@ export interface AccessPeriod {
 }
 
 /**
- * Returns the access periods of root users and providers of a machine, under any name that it had. If no root user was
- * declared there, the parties of the server's machine count instead.
+ * Returns the access periods of root users and providers of a machine, under any name that it had. If no root
+ * user was declared there, the parties of the server's machine count instead.
  */
 export const accessPeriodsAt = (
   hosts: readonly string[],
@@ -119,8 +119,8 @@ function partiesWithAccessTo(people: People, host: string, user: string): readon
 }
 
 /**
- * Returns an `ever` fact for each party that had access while the material was stored. The parties of the first access
- * period are assumed to have had access before it too.
+ * Returns an `ever` fact for each party that had access while the material was stored. The parties of the
+ * first access period are assumed to have had access before it too.
  */
 export const exposures = (
   material: string,
@@ -165,9 +165,9 @@ function overlapFacts(
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * Returns facts about parties that once had access but have been removed or replaced. A former keeper still counts as
- * having its secret, such as the seal, because nobody can prove that no copy is left. The same goes for shares, and for
- * earlier quorums: splitting a secret again does not invalidate its old shares.
+ * Returns facts about parties that once had access but have been removed or replaced. A former keeper still
+ * counts as having its secret, such as the seal, because nobody can prove that no copy is left. The same goes
+ * for shares, and for earlier quorums: splitting a secret again does not invalidate its old shares.
  */
 export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: readonly Fact[]): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);

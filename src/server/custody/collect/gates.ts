@@ -29,7 +29,9 @@ export interface Gate {
   readonly policy?: string | undefined;
   /** The keys are the account id or the unique id in the name of the grantee. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
-  /** The ARNs of the users and roles that have a connection key of a volume, which no policy can take back. */
+  /**
+   * The ARNs of the users and roles that have a connection key of a volume, which no policy can take back.
+   */
   readonly holders?: readonly string[];
   readonly keys?: FixedKeys;
   /** Whether only callers of its own account can pass, whatever the policy says. */
@@ -119,7 +121,9 @@ const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
   snapshot: ['ec2:CreateSnapshot', 'ec2:AttachVolume'],
 };
 
-/** `action` replaces the actions that read. Sharing acts like a policy with one statement for each account. */
+/**
+ * `action` replaces the actions that read. Sharing acts like a policy with one statement for each account.
+ */
 export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, action?: string): Gate {
   const actions = (effect: Effect) =>
     ['ebs:', 'ec2:']

@@ -1,10 +1,16 @@
-/** The copies of a cluster outside its HSMs: the files of its backups, and its images in backups of the server. */
+/**
+ * The copies of a cluster outside its HSMs: the files of its backups, and its images in backups of the
+ * server.
+ */
 
 import { type BackupRecord, type ClusterRecord, remoteCopiesOf } from '../../services/cloudhsm/index.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import type { KnownBackup, Machine } from './sources.ts';
 
-/** Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is unknown. */
+/**
+ * Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is
+ * unknown.
+ */
 export type HostOf = (machine: string | undefined) => string | undefined;
 
 /**
@@ -57,7 +63,8 @@ export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied
     id: fileName(backup, machine),
     until: state === 'PENDING_DELETION' && !isCopied ? deletion : undefined,
     host: hostOf(machine),
-    // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
+    // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the
+    // worst.
     sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
   }));
 }

@@ -1,4 +1,6 @@
-/** The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it. */
+/**
+ * The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it.
+ */
 import type { AccountId, AccountRegion } from '../../../base/ids.ts';
 import type { Names } from '../../../custody/names.ts';
 import type { MachineProvider } from '../../services/cloudhsm/index.ts';
@@ -11,7 +13,9 @@ export interface HsmMember {
   readonly user: string | undefined;
   /** Whether the HSM is running and unlocked, and so has its keys in memory. */
   readonly isUnlocked: boolean;
-  /** Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now. */
+  /**
+   * Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now.
+   */
   readonly sealOpens?: boolean;
   /** Set if its owner abandoned it, so that it will never send a receipt. */
   readonly wasGivenUp?: boolean;
@@ -23,7 +27,10 @@ export interface HsmBackup {
   readonly until: number | undefined;
   /** Undefined if unknown, in which case the operator's machine is assumed. */
   readonly host: string | undefined;
-  /** Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode change. */
+  /**
+   * Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode
+   * change.
+   */
   readonly sealOpens: boolean;
   /**
    * Set for an image from another machine. `sealOpens` then refers to that machine's seal. `host` is
@@ -79,11 +86,15 @@ export interface HsmCluster {
   readonly mode: 'attended' | 'unattended';
   /** Whether the HSMs are configured as remote, but their host was reached at a local address. */
   readonly isRemoteAtLocalAddress?: boolean;
-  /** The device that holds the material. `host` is the machine of the HSMs, or undefined if that is unknown. */
+  /**
+   * The device that holds the material. `host` is the machine of the HSMs, or undefined if that is unknown.
+   */
   readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
   /** Set for a supposed cluster on `OWN_MACHINE`, where only the tenant is root. */
   readonly isOnOwnMachine?: boolean;
-  /** Whether the HSMs still authenticate with the cluster key that their host could read before activation. */
+  /**
+   * Whether the HSMs still authenticate with the cluster key that their host could read before activation.
+   */
   readonly hasFirstKey?: boolean;
   /** The claimed machines of all clusters of the family, because they share their history. */
   readonly claimed?: readonly ClaimedMachine[];
@@ -94,9 +105,9 @@ export interface HsmCluster {
   /** The existing backups that contain the material. */
   readonly backups: readonly HsmBackup[];
   /**
-   * The period in which the material was in an HSM's memory or accessible with the seal, in milliseconds since the
-   * epoch. It is an upper bound, because not every lock is recorded. `to` is undefined while the period lasts.
-   * `machines` has every machine that it was ever on, each with all names that it has had.
+   * The period in which the material was in an HSM's memory or accessible with the seal, in milliseconds
+   * since the epoch. It is an upper bound, because not every lock is recorded. `to` is undefined while the
+   * period lasts. `machines` has every machine that it was ever on, each with all names that it has had.
    */
   readonly open:
     | {
@@ -117,11 +128,15 @@ export interface HsmCluster {
     | {
         readonly id: string;
         readonly isConnected: boolean;
-        /** Whether the server has a password, so that ConnectCustomKeyStore needs no secret from its caller. */
+        /**
+         * Whether the server has a password, so that ConnectCustomKeyStore needs no secret from its caller.
+         */
         readonly canConnect: boolean;
         /** Whether receipts show that every HSM has discarded the password of `kmsuser`. */
         readonly passwordDiscarded: boolean;
-        /** When the password was stored, in milliseconds since the epoch. Later backups may contain its token. */
+        /**
+         * When the password was stored, in milliseconds since the epoch. Later backups may contain its token.
+         */
         readonly passwordSince: number;
       }
     | undefined;
@@ -137,7 +152,9 @@ export interface HsmMaterialName extends AccountRegion {
   readonly storeId: string | undefined;
   /** When it was generated, in milliseconds since the epoch. Undefined if unknown. */
   readonly made: number | undefined;
-  /** When it was erased from all members, according to a receipt. Undefined while a member may still have it. */
+  /**
+   * When it was erased from all members, according to a receipt. Undefined while a member may still have it.
+   */
   readonly erased: number | undefined;
 }
 
@@ -148,13 +165,14 @@ export interface HsmFacts {
   /** Returns the names by which declarations can refer to HSMs, clusters, key stores and their machines. */
   names(): Promise<Names>;
   /**
-   * Queries the HSMs and records their exports. Returns the clusters that could not be queried, and so may have
-   * unrecorded exports. If `again` is set, as for later pages of a report, the previous result is reused.
+   * Queries the HSMs and records their exports. Returns the clusters that could not be queried, and so may
+   * have unrecorded exports. If `again` is set, as for later pages of a report, the previous result is
+   * reused.
    */
   askExports(again: boolean): Promise<UnreachableClusters>;
   /**
-   * Returns the clusters that hold the material, even if only in backups. Returns undefined if the material's cluster
-   * is not on this server, in which case its holders are unknown.
+   * Returns the clusters that hold the material, even if only in backups. Returns undefined if the material's
+   * cluster is not on this server, in which case its holders are unknown.
    */
   clustersWithMaterial(material: HsmMaterialName): Promise<readonly HsmCluster[] | undefined>;
   /**

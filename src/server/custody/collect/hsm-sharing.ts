@@ -31,7 +31,8 @@ export function sharingOf(
   const related = backups.filter((backup) => backup.family === family && backup.account === account);
   const holds = (backup: BackupRecord) =>
     holders.some(({ id }) => id === backup.clusterId) && mayHold(backup, material);
-  // An account that restored any backup of the family has its cluster key and unlock code, which also protect later keys.
+  // An account that restored any backup of the family has its cluster key and unlock code, which also protect
+  // later keys.
   const earlier = related
     .filter((backup) => !holds(backup))
     .flatMap(({ id: backupId, restoredBy = [] }) =>

@@ -10,14 +10,15 @@ export interface HsmUsers {
   /** The parties that can connect to the HSMs. */
   readonly parties: readonly string[];
   /**
-   * The credentials that allow use of the key. An administrator's does, since it can reset a crypto user's password.
+   * The credentials that allow use of the key. An administrator's does, since it can reset a crypto user's
+   * password.
    */
   readonly credentials: readonly string[];
 }
 
 /**
- * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later imported
- * elsewhere. The keys of a custom key store are never shared with crypto users.
+ * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later
+ * imported elsewhere. The keys of a custom key store are never shared with crypto users.
  */
 export function hsmUsers(people: People, tenant: string, cluster: string, direct: boolean): HsmUsers {
   const kinds: readonly (readonly [PartyKind, ...string[]])[] = [

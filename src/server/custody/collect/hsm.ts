@@ -215,7 +215,9 @@ function hostOf({ people, machine }: HsmContext, host: string | undefined): stri
   return isKnown ? host : machine.host;
 }
 
-/** Returns the seal of a host. A remote HSM host has its own, which is assumed to be stored beside its HSMs. */
+/**
+ * Returns the seal of a host. A remote HSM host has its own, which is assumed to be stored beside its HSMs.
+ */
 function sealOf(
   { machine }: HsmContext,
   host: string,
@@ -359,7 +361,10 @@ function recoveryKeyFacts(
   ];
 }
 
-/** The front can restore a backup into new HSMs. Whoever has the unlock code then controls their users and keys. */
+/**
+ * The front can restore a backup into new HSMs. Whoever has the unlock code then controls their users and
+ * keys.
+ */
 function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { key, material, cluster } = holding;
   const accepted = { fact: 'accepts', process: FRONT, credential: unlockName(cluster.id) } as const;
@@ -374,8 +379,8 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
 }
 
 /**
- * Returns the name of the key store's password, if it is valid. It counts as valid after a disconnect, until receipts
- * show that the HSMs have discarded it.
+ * Returns the name of the key store's password, if it is valid. It counts as valid after a disconnect, until
+ * receipts show that the HSMs have discarded it.
  */
 export const kmsUser = ({ store }: HsmCluster): readonly string[] =>
   store === undefined || (!store.isConnected && store.passwordDiscarded) ? [] : [kmsUserName(store.id)];

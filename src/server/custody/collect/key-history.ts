@@ -43,7 +43,9 @@ export interface KeyName {
   readonly id: KeyId;
 }
 
-/** A period during which a material was in the engine and the store. `end` is absent while the period lasts. */
+/**
+ * A period during which a material was in the engine and the store. `end` is absent while the period lasts.
+ */
 export interface StoragePeriod {
   readonly begin: Moment;
   readonly end?: Moment;
@@ -89,7 +91,10 @@ export interface KeyHistory {
   readonly isSupposed?: boolean;
 }
 
-/** Returns the history of a KMS key, even a destroyed one. Returns undefined if it has neither a row nor a lineage. */
+/**
+ * Returns the history of a KMS key, even a destroyed one. Returns undefined if it has neither a row nor a
+ * lineage.
+ */
 export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHistory | undefined> {
   const record = (await rows.get(keyTable, keyRowId(name, name.id)))?.value;
   const lineage = await knownLineage(rows, name);
@@ -107,7 +112,10 @@ export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHisto
   };
 }
 
-/** Reads a key's lineage. An import without a receipt is matched to a recorded HSM export by the hash of its bytes. */
+/**
+ * Reads a key's lineage. An import without a receipt is matched to a recorded HSM export by the hash of its
+ * bytes.
+ */
 async function knownLineage(
   rows: Rows,
   name: KeyName,
@@ -190,7 +198,10 @@ const sourceHsms = (lineage: readonly LineageRecord[], place: AccountRegion): re
 
 const startEvents = new Set<LineageRecord['event']>(['made', 'replicated', 'imported']);
 
-/** Derives the storage periods from a lineage. Reimporting material that is present does not start a new period. */
+/**
+ * Derives the storage periods from a lineage. Reimporting material that is present does not start a new
+ * period.
+ */
 function storagePeriodsOf(lineage: readonly LineageRecord[]): readonly StoragePeriod[] {
   const storagePeriods: StoragePeriod[] = [];
   for (const { event, time, eventId: entry } of lineage) {
@@ -237,8 +248,8 @@ export async function s3RootHistory(rows: Rows, account: AccountId): Promise<Key
 }
 
 /**
- * Models all keys that never left a cluster as one material. It dates from the cluster's creation; for a cluster that
- * was restored from a backup, its age is unknown.
+ * Models all keys that never left a cluster as one material. It dates from the cluster's creation; for a
+ * cluster that was restored from a backup, its age is unknown.
  */
 export function clusterKeysHistory({ id, account, region, family, created }: ClusterRecord): KeyHistory {
   const inHsm = {

@@ -1,7 +1,8 @@
 /**
- * Facts about who can use a key through the API: each account in which the key policy or a grant allows some user or
- * role. An account's credentials count as one, because its administrators can act as any of its principals. A key that
- * is disabled or pending deletion counts as usable, because such a credential can re-enable it.
+ * Facts about who can use a key through the API: each account in which the key policy or a grant allows some
+ * user or role. An account's credentials count as one, because its administrators can act as any of its
+ * principals. A key that is disabled or pending deletion counts as usable, because such a credential can
+ * re-enable it.
  */
 
 import { enforced, withBasis } from '../../../custody/basis.ts';
@@ -46,7 +47,10 @@ export function clusterState({ state, hsms }: ClusterRecord, { facts }: Facts): 
   return `${state}, ${unlocked} of ${members.length} HSMs unlocked`;
 }
 
-/** Whether the key has usable material. `inHsms` is true if the key's custom key store is connected, or one call can connect it. */
+/**
+ * Whether the key has usable material. `inHsms` is true if the key's custom key store is connected, or one
+ * call can connect it.
+ */
 export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean {
   const { record } = key;
   if (key.isSupposed) return inHsms || key.materials.some(isPresent);
@@ -60,8 +64,8 @@ export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean
 }
 
 /**
- * Returns which credentials the front accepts for a key. An account without access keys counts too, because staff can
- * create one (`lockholm account create-access-key`).
+ * Returns which credentials the front accepts for a key. An account without access keys counts too, because
+ * staff can create one (`lockholm account create-access-key`).
  */
 export function useFacts(
   { host }: Machine,

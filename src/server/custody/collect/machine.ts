@@ -36,7 +36,8 @@ function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine):
   });
   return [
     ...withBasis(enforced('the operating system', host), proc(FRONT), proc(ENGINE)),
-    // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds one.
+    // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds
+    // one.
     ...((listensBeyondHost && !isEncrypted) || nodes?.hasPlainHttp
       ? []
       : withBasis(

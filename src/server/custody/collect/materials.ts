@@ -26,7 +26,9 @@ export interface MaterialContext {
   readonly isHeld: (materialId: string) => boolean;
   /** Whether an HSM may have exported the material without reporting it. */
   readonly mayHaveUnknownExports: (material: MaterialHistory) => boolean;
-  /** Returns an export that no key of this server imported. Whoever has its unwrapping key has the material. */
+  /**
+   * Returns an export that no key of this server imported. Whoever has its unwrapping key has the material.
+   */
   readonly findUntracedExport: (material: MaterialHistory) => Export | undefined;
 }
 
@@ -118,7 +120,9 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   ];
 }
 
-/** An SSE-C key is in the front's memory, because each request that reads or writes the object contains it. */
+/**
+ * An SSE-C key is in the front's memory, because each request that reads or writes the object contains it.
+ */
 const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
   withBasis(
     enforced('the front, to which clients send the key with each request', host),
@@ -136,7 +140,10 @@ const inMemory = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact
     { fact: 'passes', process: FRONT, key: key.nameInFacts },
   );
 
-/** Deleted material counts as destroyed only after the store's files were rewritten, and if no related key has it. */
+/**
+ * Deleted material counts as destroyed only after the store's files were rewritten, and if no related key has
+ * it.
+ */
 function destructionFacts(
   { erasurePending, isHeld }: MaterialContext,
   id: string,

@@ -1,6 +1,6 @@
 /**
- * The hosts on which nodes have run. Each has had the root key and may still have a copy of the seal, so it counts until
- * the seal is rotated. Rows are never deleted, because past exposure depends on them.
+ * The hosts on which nodes have run. Each has had the root key and may still have a copy of the seal, so it
+ * counts until the seal is rotated. Rows are never deleted, because past exposure depends on them.
  */
 
 import { hash } from 'node:crypto';

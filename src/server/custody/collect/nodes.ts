@@ -1,4 +1,7 @@
-/** The facts that nodes on PostgreSQL add to a report: more hosts, the database's administrator, and its history. */
+/**
+ * The facts that nodes on PostgreSQL add to a report: more hosts, the database's administrator, and its
+ * history.
+ */
 
 import { DAY_MS } from '../../../base/clock.ts';
 import { DATABASE } from '../../../custody/names.ts';
@@ -30,8 +33,8 @@ export const machinesOf = (machine: Machine): readonly Machine[] => [
 ];
 
 /**
- * Describes the database as a backup that is never complete, because deleted rows stay in PostgreSQL's files, log,
- * replicas and backups. Only a declared retention limits how far back it goes.
+ * Describes the database as a backup that is never complete, because deleted rows stay in PostgreSQL's files,
+ * log, replicas and backups. Only a declared retention limits how far back it goes.
  */
 export function databaseHistory(
   { nodes }: Machine,

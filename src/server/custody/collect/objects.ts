@@ -42,13 +42,16 @@ export interface Contents {
   readonly under: readonly ObjectsUnder[];
   readonly earlier: readonly EarlierMaterial[];
   readonly earlierBuckets: readonly EarlierBucket[];
-  /** When the oldest version was written, in ms since the epoch. 0 if a version has older content, or none exists. */
+  /**
+   * When the oldest version was written, in ms since the epoch. 0 if a version has older content, or none
+   * exists.
+   */
   readonly written: number;
 }
 
 /**
- * Counts all versions in a bucket, or those of one object, by material. Returns undefined if the bucket or the object
- * does not exist.
+ * Counts all versions in a bucket, or those of one object, by material. Returns undefined if the bucket or
+ * the object does not exist.
  */
 export async function contentsOf(rows: Rows, bucket: string, object?: string): Promise<Contents | undefined> {
   const found = await getBucket(rows, bucket);
@@ -114,7 +117,10 @@ async function resolveHistory(
   return { earlier, earlierBuckets };
 }
 
-/** Returns the materials that a bucket has used `since` a time. Deleted objects under them may be on disk or in backups. */
+/**
+ * Returns the materials that a bucket has used `since` a time. Deleted objects under them may be on disk or
+ * in backups.
+ */
 export async function usedMaterials(
   { rows, deliveries }: Sources,
   bucket: string,
@@ -181,7 +187,8 @@ async function countVersions(
 }
 
 /**
- * Fills in the material id of a key in HSMs. KMS does not return it to callers, but such a key has only one material.
+ * Fills in the material id of a key in HSMs. KMS does not return it to callers, but such a key has only one
+ * material.
  */
 export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<ObjectsUnder> {
   if (under.key === undefined || !under.material.startsWith('arn:')) return under;

@@ -1,4 +1,6 @@
-/** Notes on the reads that the journal records: those by presigned URL, and those that contradict the graph. */
+/**
+ * Notes on the reads that the journal records: those by presigned URL, and those that contradict the graph.
+ */
 
 import { toIsoTime } from '../../../custody/basis.ts';
 import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
@@ -36,7 +38,10 @@ export async function pastReadNotes(
   return notes;
 }
 
-/** Returns the outsiders that have read since the last change of permissions, although the graph has no path for them. */
+/**
+ * Returns the outsiders that have read since the last change of permissions, although the graph has no path
+ * for them.
+ */
 async function findDeniedReaders(
   { permissionsChangedAt, checksNoSignatures }: Sources,
   reach: Reach,

@@ -1,6 +1,6 @@
 /**
- * The parties of a server: those that the settings declare, and a placeholder for each role without a declared party,
- * so that no path to the data is missed.
+ * The parties of a server: those that the settings declare, and a placeholder for each role without a
+ * declared party, so that no path to the data is missed.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../custody/basis.ts';
@@ -91,7 +91,10 @@ export class People {
     return this.of('staff').filter((party) => !confined.has(party));
   }
 
-  /** Like `serversUser`, but without the service account if a declaration already names who can log in as `user`. */
+  /**
+   * Like `serversUser`, but without the service account if a declaration already names who can log in as
+   * `user`.
+   */
   usersOf(user: string): readonly string[] {
     const declared = this.each('account').some((account) => account.user === user);
     return declared ? this.#unconfinedStaff : this.serversUser;
@@ -122,7 +125,10 @@ const party = (name: string, owner: string): FactWithoutBasis => ({
   owner,
 });
 
-/** Returns the placeholder parties, the keepers of the seal, and each party's access to the machine and the network. */
+/**
+ * Returns the placeholder parties, the keepers of the seal, and each party's access to the machine and the
+ * network.
+ */
 export function peopleFacts(people: People, machine: Machine, tenants: readonly string[]): readonly Fact[] {
   const kinds = ['staff', 'service-account', 'keeper'] as const;
   const missing = kinds.filter((kind) => !people.isDeclared(kind));
@@ -150,8 +156,8 @@ export const tenantPartyFacts = (people: People, kind: PartyKind): readonly Fact
   people.isDeclared(kind) ? [] : withBasis(assumed('the tenant has one'), party(kind, TENANT));
 
 /**
- * Returns who controls these processes from their next start: the host's root users, and those who choose releases and
- * dependencies. If only the tenant is root on the host, a release needs its consent.
+ * Returns who controls these processes from their next start: the host's root users, and those who choose
+ * releases and dependencies. If only the tenant is root on the host, a release needs its consent.
  */
 export function buildFacts(people: People, host: string, processes: readonly string[]): readonly Fact[] {
   const known = new Set(people.each('chooses').map(({ process }) => process));

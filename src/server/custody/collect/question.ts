@@ -11,7 +11,10 @@ export interface Question {
   readonly subject: Subject;
   readonly keys: readonly KeyHistory[];
   readonly caller?: NamedCaller | undefined;
-  /** The materials that protect a bucket or object. Absent for a key, which is evaluated with all its materials. */
+  /**
+   * The materials that protect a bucket or object. Absent for a key, which is evaluated with all its
+   * materials.
+   */
   readonly materials?: readonly string[];
   /** The other materials that its objects were under before. */
   readonly earlier?: readonly EarlierMaterial[];
@@ -26,7 +29,9 @@ export interface Question {
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;
-  /** The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key. */
+  /**
+   * The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key.
+   */
   readonly relatives?: readonly Disk[];
 }
 
@@ -39,7 +44,9 @@ export interface NamedCaller {
 }
 
 export interface DiskSubject extends Disk {
-  /** The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies. */
+  /**
+   * The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies.
+   */
   readonly supposed?: 'replaced';
 }
 

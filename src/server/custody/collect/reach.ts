@@ -154,7 +154,10 @@ export class Reach {
     ];
   }
 
-  /** Returns the best path through any of the gates, by origin: `anybody`, `*`, `issuer HOST` or an account id. */
+  /**
+   * Returns the best path through any of the gates, by origin: `anybody`, `*`, `issuer HOST` or an account
+   * id.
+   */
   async originsOf(gates: readonly Gate[], also?: AccountId): Promise<ReadonlyMap<string, Path>> {
     if (also !== undefined) this.#addAccounts([also]);
     const found = new Map<string, Path>();

@@ -1,6 +1,6 @@
 /**
- * Finds who may have received a subject's data in the past. A read concerns what existed at the time, so it does not
- * count for objects that were written later.
+ * Finds who may have received a subject's data in the past. A read concerns what existed at the time, so it
+ * does not count for objects that were written later.
  */
 
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../custody/doubts.ts';
@@ -28,7 +28,9 @@ export interface RecipientParts {
 
 const LATER_OBJECTS = 'Ask about an object that was written after that read, or delete the older ones.';
 
-/** Returns the origins that may have received the subject's plaintext or data keys. `others` have access now. */
+/**
+ * Returns the origins that may have received the subject's plaintext or data keys. `others` have access now.
+ */
 export async function findRecipients(
   parts: RecipientParts,
   { question, keys, places, hasUntracedSource }: RelatedPlaces,

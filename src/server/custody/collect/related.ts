@@ -1,7 +1,7 @@
 /**
- * Finds everything that has, or has had, a subject's key material or content. Past reads, disclosures, notes and the
- * search for copies all start from this one result. A collector with a list of its own would miss a replica, an earlier
- * key or a source that the others count.
+ * Finds everything that has, or has had, a subject's key material or content. Past reads, disclosures, notes
+ * and the search for copies all start from this one result. A collector with a list of its own would miss a
+ * replica, an earlier key or a source that the others count.
  */
 
 import { poolTopic } from '../../platform/audit/views/deliveries.ts';
@@ -21,7 +21,10 @@ export interface RelatedPlace {
   readonly topic: string;
   /** Events there before this time, in milliseconds since the epoch, cannot concern the subject's data. */
   readonly since: number;
-  /** A `source` is a bucket that the content has been in. A `twin` has the same material, but other ciphertexts. */
+  /**
+   * A `source` is a bucket that the content has been in. A `twin` has the same material, but other
+   * ciphertexts.
+   */
   readonly relation: 'own' | 'source' | 'twin';
 }
 
@@ -92,7 +95,9 @@ const ownPlace = (kind: RelatedPlace['kind'], topic: string, since: number): Rel
   relation: 'own',
 });
 
-/** A multi-Region key shares its ciphertexts with its replicas, even with those that have lost their material. */
+/**
+ * A multi-Region key shares its ciphertexts with its replicas, even with those that have lost their material.
+ */
 function keyPlaces(
   { name, nameInFacts, record }: KeyHistory,
   since: number,
@@ -109,7 +114,9 @@ function keyPlaces(
   }));
 }
 
-/** Returns the places of buckets that content has been in. A tenant must not learn who read another account's. */
+/**
+ * Returns the places of buckets that content has been in. A tenant must not learn who read another account's.
+ */
 export function sourcePlaces(
   { viewer }: Sources,
   buckets: readonly EarlierBucket[],

@@ -1,4 +1,6 @@
-/** Limits the search through each account's roles, so that one tenant cannot spend the budget of the others. */
+/**
+ * Limits the search through each account's roles, so that one tenant cannot spend the budget of the others.
+ */
 import type { AccessStep } from './access-path.ts';
 import type { PrincipalNode } from './steps.ts';
 

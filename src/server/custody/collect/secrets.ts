@@ -87,7 +87,10 @@ interface Context {
   readonly accessPeriods: readonly AccessPeriod[];
 }
 
-/** Returns the `stored`, `mem` and `ever` facts. Those of key material depend on its backend: see materials.ts. */
+/**
+ * Returns the `stored`, `mem` and `ever` facts. Those of key material depend on its backend: see
+ * materials.ts.
+ */
 export function secretFacts(
   { machine, domainKeys, accessPeriods }: Context,
   secrets: readonly StoredSecret[],

@@ -1,4 +1,7 @@
-/** The secrets in the files that settings name. server/operator/custody/setting-files.ts says which setting has which. */
+/**
+ * The secrets in the files that settings name. server/operator/custody/setting-files.ts says which setting
+ * has which.
+ */
 
 import { enforced, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../custody/facts.ts';

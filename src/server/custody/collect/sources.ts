@@ -30,7 +30,10 @@ export interface Machine {
     /** Whether the file exists now. It can be removed once the server has started. */
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
-    /** The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain file. */
+    /**
+     * The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain
+     * file.
+     */
     readonly slots?: readonly string[];
     /** Whether the seal needs its custodians, because nothing on the machine opens it. */
     readonly needsQuorum?: boolean;
@@ -69,7 +72,10 @@ export interface Machine {
 
 export type NodeHost = Pick<Machine, 'host' | 'user' | 'seal'>;
 
-/** A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds since the epoch. */
+/**
+ * A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds
+ * since the epoch.
+ */
 export interface KnownBackup {
   readonly id: string;
   readonly path: string;
@@ -80,7 +86,10 @@ export interface KnownBackup {
   readonly days?: number;
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
-  /** The images of clusters on other machines. `since` is the time of the oldest, and `hostOpens` is about that machine's seal. */
+  /**
+   * The images of clusters on other machines. `since` is the time of the oldest, and `hostOpens` is about
+   * that machine's seal.
+   */
   readonly remoteImages?: readonly {
     readonly clusterId: string;
     readonly machine: string;
@@ -139,7 +148,10 @@ export interface Sources {
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
-  /** Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other accounts. */
+  /**
+   * Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other
+   * accounts.
+   */
   readonly permissionsChangedAt?: () => MaybePromise<number>;
   /** Whether the server is running with `--dev`. */
   readonly checksNoSignatures: () => boolean;

@@ -10,7 +10,10 @@ import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts
 import { ASSUME_WITH_TOKEN, type Attempt, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
-  /** `stranger` is anybody who signs up with an issuer, and so cannot choose the claims that identify a customer. */
+  /**
+   * `stranger` is anybody who signs up with an issuer, and so cannot choose the claims that identify a
+   * customer.
+   */
   readonly kind: 'anonymous' | 'stranger' | 'issuer' | 'account' | 'entity';
   /** An account id, the unique id of a user or role, `issuer HOST`, `anybody`, or `*` for any account. */
   readonly id: string;
@@ -21,7 +24,10 @@ export interface PrincipalNode {
   readonly callers: CallerSet;
   /** The policies of a user or role. They MUST be loaded before a step from it is asked for. */
   own?: Permissions;
-  /** For a user, the federated users that it could create, and whether a session of its own may still be valid. */
+  /**
+   * For a user, the federated users that it could create, and whether a session of its own may still be
+   * valid.
+   */
   readonly federated?: { readonly callers: CallerSet; readonly hasSession: boolean };
 }
 
@@ -49,7 +55,8 @@ export class Steps {
   #mayPass(node: PrincipalNode, gate: Gate): boolean {
     const isOwn = node.account === gate.account;
     if (gate.isPrivate && !isOwn) return false;
-    // Only S3 accepts unsigned calls, and a token is good only for the roles of the account that registered its issuer.
+    // Only S3 accepts unsigned calls, and a token is good only for the roles of the account that registered
+    // its issuer.
     if (node.kind === 'anonymous' && gate.kind !== 'bucket') return false;
     if (hasToken(node) && !(isOwn && gate.kind === 'role')) return false;
     if (node.kind === 'entity' || (node.kind === 'account' && (isOwn || gate.grants?.size))) return true;

@@ -1,4 +1,7 @@
-/** Decides which machines count as a tenant's because it added them: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
+/**
+ * Decides which machines count as a tenant's because it added them:
+ * docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
+ */
 
 import { assumed, toIsoTime, withBasis } from '../../../custody/basis.ts';
 import type { Fact } from '../../../custody/facts.ts';
@@ -66,8 +69,8 @@ const hasDeclaredProvider = ({ host, provider, formerProviders = [] }: ClaimedMa
   [provider, ...formerProviders].some((each) => each?.host === host);
 
 /**
- * Returns what an account has declared about its machines. `past` also has the companies that rented them out at some
- * time after `since`, in milliseconds since the epoch.
+ * Returns what an account has declared about its machines. `past` also has the companies that rented them out
+ * at some time after `since`, in milliseconds since the epoch.
  */
 export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, since: number) {
   const declared = ({ by, time }: { readonly by: string; readonly time: number }) =>

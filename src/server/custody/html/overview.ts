@@ -31,7 +31,10 @@ export function comparison(found: CompareEncryptionResponse): Html {
 ${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;
 }
 
-/** Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's section. */
+/**
+ * Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's
+ * section.
+ */
 export function overview(subjects: readonly SubjectReport[], idOf: (subject: SubjectReport) => string): Html {
   if (subjects.length < 2) return html``;
   const { columns, rows } = overviewOf(subjects);

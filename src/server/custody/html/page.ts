@@ -30,7 +30,9 @@ export interface PageExtras {
   readonly answer?: AskCustodyResponse;
 }
 
-/** Renders a self-contained document, without scripts or external fonts and images. It begins with the extras. */
+/**
+ * Renders a self-contained document, without scripts or external fonts and images. It begins with the extras.
+ */
 export function reportPage(report: Report, { ways, answer }: PageExtras = {}): string {
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;

@@ -9,7 +9,9 @@ import { mainParties, nameOfActor } from '../rate/main-parties.ts';
 import { capitalize, joinWords, partyWords } from '../words/party-names.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 
-/** Returns one picture for each different path of the main parties, the easiest first. `what` labels the data. */
+/**
+ * Returns one picture for each different path of the main parties, the easiest first. `what` labels the data.
+ */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
   const ladder = new Ladder({ facts: { at, facts: subject.facts } }, subject.judged);
   const found = mainParties(ladder.judged).flatMap((actor) => {

@@ -21,8 +21,8 @@ interface SectionOptions {
 }
 
 /**
- * Renders subjects with the same answers. If there are several sections, each is folded, since the table above
- * them has the answers.
+ * Renders subjects with the same answers. If there are several sections, each is folded, since the table
+ * above them has the answers.
  */
 export function subjectSection(
   alike: readonly SubjectReport[],

@@ -1,4 +1,7 @@
-/** Lists the worst-case assumptions of a report, each with the `lockholm custody declare` that would replace it. */
+/**
+ * Lists the worst-case assumptions of a report, each with the `lockholm custody declare` that would replace
+ * it.
+ */
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { withDefaults } from '../../../custody/defaults.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
@@ -23,7 +26,10 @@ interface Topic extends Omit<Assumption, 'names' | 'declare'> {
 
 const ABOUT_LAWS = 'everyone’s jurisdiction';
 
-/** Returns the options of `lockholm custody declare` that the main parties still need, the most important first. */
+/**
+ * Returns the options of `lockholm custody declare` that the main parties still need, the most important
+ * first.
+ */
 export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [

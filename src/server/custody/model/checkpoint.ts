@@ -42,7 +42,9 @@ function warningOf({ key, size, time, disagrees }: WitnessState, newest: number)
   return `The witness ${witnessName(key)} ${problem}.${last}`;
 }
 
-/** Says how far the checkpoint is behind the report. A tenant's report does not have the size of the journal. */
+/**
+ * Says how far the checkpoint is behind the report. A tenant's report does not have the size of the journal.
+ */
 export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
   if (checkpoint?.time === undefined) return 'of unknown age';
   const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));

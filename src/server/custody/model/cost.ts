@@ -40,8 +40,8 @@ export function classicCosts(): readonly Figure[] {
 }
 
 /**
- * Returns the cost of a key so far, and for a year in its current state. `created` and `now` are in milliseconds since
- * the epoch.
+ * Returns the cost of a key so far, and for a year in its current state. `created` and `now` are in
+ * milliseconds since the epoch.
  */
 export function keyCosts(facts: {
   readonly created: number;

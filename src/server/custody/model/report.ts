@@ -1,4 +1,7 @@
-/** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
+/**
+ * The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined
+ * in packed.ts.
+ */
 
 import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
 import type { CellReport } from '../../../custody/cell.ts';

@@ -1,6 +1,6 @@
 /**
- * The conditions of `--fail-if`: `PARTY LEVEL` (docs/reference/custody.md, "Checks"). A condition holds if the party's
- * answer is that level or a worse one, or is not known.
+ * The conditions of `--fail-if`: `PARTY LEVEL` (docs/reference/custody.md, "Checks"). A condition holds if
+ * the party's answer is that level or a worse one, or is not known.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -49,8 +49,8 @@ const invalidCondition = (text: string, why: string): ConditionError =>
   );
 
 /**
- * Returns each subject for which a condition holds. Throws ConditionError if no subject has a condition's party,
- * because the check would otherwise pass without testing anything.
+ * Returns each subject for which a condition holds. Throws ConditionError if no subject has a condition's
+ * party, because the check would otherwise pass without testing anything.
  */
 export function breachesOf(
   { subjects, validAt }: Pick<Report, 'subjects' | 'validAt'>,

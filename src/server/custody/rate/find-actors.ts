@@ -1,7 +1,7 @@
 /**
- * Finds the actor that a question names: a party by its declared name, a kind of actor in plain words (`hosting
- * company`), or an authority by its law. If no party of that kind is declared but there may be one, the answer
- * supposes one.
+ * Finds the actor that a question names: a party by its declared name, a kind of actor in plain words
+ * (`hosting company`), or an authority by its law. If no party of that kind is declared but there may be one,
+ * the answer supposes one.
  */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
@@ -29,7 +29,9 @@ export interface FoundActors {
   readonly notes: readonly string[];
 }
 
-/** Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names. */
+/**
+ * Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names.
+ */
 export function findActors(evidence: Evidence, subject: Subject, who: string): FoundActors {
   const ladder = new Ladder(evidence, subject);
   const name = normalizeName(who);
@@ -56,7 +58,10 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
   return { ladder: supposedLadder, actors, supposed: more, notes: [supposed.note] };
 }
 
-/** Returns the parties with this name or, if there are none, those of these kinds. Governments are not among them. */
+/**
+ * Returns the parties with this name or, if there are none, those of these kinds. Governments are not among
+ * them.
+ */
 function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): readonly Actor[] {
   const all = [
     ...jointGroups.map((group) => jointActor(judged, group)),
@@ -89,7 +94,10 @@ function otherActors(judged: Judged, who: string): Named {
 /** An actor that has only what anybody has. */
 const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
 
-/** Returns the providers of the machines. If those are the administrators themselves, there is no hosting company. */
+/**
+ * Returns the providers of the machines. If those are the administrators themselves, there is no hosting
+ * company.
+ */
 function declaredProviders({ world, parties }: Judged, all: readonly Actor[]): Named {
   const others = world
     .each('provider')
@@ -154,8 +162,9 @@ interface Supposition {
 }
 
 /**
- * Assumes a hosting or backup provider, which most servers have, if none is declared. A provider that is declared
- * without its machine is linked to the machine too, because the answer would otherwise be a false "no".
+ * Assumes a hosting or backup provider, which most servers have, if none is declared. A provider that is
+ * declared without its machine is linked to the machine too, because the answer would otherwise be a false
+ * "no".
  */
 function supposition(
   kinds: readonly string[],

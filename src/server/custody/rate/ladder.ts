@@ -1,12 +1,12 @@
 /**
  * Places an actor on the ladder of custody/levels.ts. Two rules apply beyond its own verdicts:
  *
- * 1. A government is the parties under its law, without yours. Any government can order its own residents, so counting
- *    you would give the same "Yes" for every way to encrypt. If it needs an order to you, it gets "Only through you".
- *    A government that cannot order you keeps those of your people who are declared under its law, because it can
- *    order them without you.
- * 2. A "No" must hold while the data is in use. A disconnected key store keeps everybody out, but only until you need
- *    the data again. If reconnecting would change a "No", it becomes "Only through you".
+ * 1. A government is the parties under its law, without yours. Any government can order its own residents, so
+ *    counting you would give the same "Yes" for every way to encrypt. If it needs an order to you, it gets
+ *    "Only through you". A government that cannot order you keeps those of your people who are declared under
+ *    its law, because it can order them without you.
+ * 2. A "No" must hold while the data is in use. A disconnected key store keeps everybody out, but only until
+ *    you need the data again. If reconnecting would change a "No", it becomes "Only through you".
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -123,8 +123,8 @@ export class Ladder {
   }
 
   /**
-   * Returns a government without your parties. If it cannot order you, it keeps those who are declared to be under its
-   * law, such as a contractor abroad. Any other actor is returned as it is.
+   * Returns a government without your parties. If it cannot order you, it keeps those who are declared to be
+   * under its law, such as a contractor abroad. Any other actor is returned as it is.
    */
   withoutYours(actor: Actor): Actor {
     const { kind, owner } = this.judged.parties;
@@ -144,7 +144,9 @@ export class Ladder {
   }
 }
 
-/** Returns the path that shows a standing. For "No" it is the path of other parties, and there may be none. */
+/**
+ * Returns the path that shows a standing. For "No" it is the path of other parties, and there may be none.
+ */
 export function pathOf({ judged, actor, by, from }: Standing): Path | undefined {
   const paths = explain(judged, actor, by, from);
   return paths.find(({ brings }) => brings !== 'nothing') ?? paths[0];

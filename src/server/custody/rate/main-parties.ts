@@ -1,7 +1,7 @@
 /**
- * The five kinds of party that are shown by default: the provider, governments, an intruder, a thief, and strangers.
- * Every party that is not yours belongs to at least one of them, so the default view hides no reader. The members of
- * each act together.
+ * The five kinds of party that are shown by default: the provider, governments, an intruder, a thief, and
+ * strangers. Every party that is not yours belongs to at least one of them, so the default view hides no
+ * reader. The members of each act together.
  */
 
 import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
@@ -112,7 +112,10 @@ export function nameOfActor(judged: Judged, actor: Actor): string {
     : partyWords(actor.id);
 }
 
-/** Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one party. */
+/**
+ * Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one
+ * party.
+ */
 export const memberName = (judged: Judged, party: string): string =>
   partyWords(party) !== party &&
   party !== XKS_PROVIDER &&

@@ -1,4 +1,6 @@
-/** The short form of an answer, for a cell of a table: the level in words, and a second line that says how. */
+/**
+ * The short form of an answer, for a cell of a table: the level in words, and a second line that says how.
+ */
 
 import { type Actor, actorsOf } from '../../../custody/actors.ts';
 import type { Way } from '../../../custody/answers.ts';

@@ -1,7 +1,7 @@
 /**
- * The history of declarations: rows of table `declaration`, keyed by time. A row is added whenever the declarations,
- * the server's user or its host have changed. Rows are never deleted, because past exposure depends on who had access
- * at the time.
+ * The history of declarations: rows of table `declaration`, keyed by time. A row is added whenever the
+ * declarations, the server's user or its host have changed. Rows are never deleted, because past exposure
+ * depends on who had access at the time.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -47,8 +47,8 @@ export const declarationTable = defineTable<DeclaredSince>({
 });
 
 /**
- * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was edited or
- * rolled back, and the parties of that time are unknown.
+ * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was
+ * edited or rolled back, and the parties of that time are unknown.
  */
 export function missingDeclarations(
   entries: readonly DeclarationsEntry[],

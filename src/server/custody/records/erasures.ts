@@ -1,4 +1,6 @@
-/** The runs of `lockholm admin storage erase`. After an erasure, the database has no row under an earlier key. */
+/**
+ * The runs of `lockholm admin storage erase`. After an erasure, the database has no row under an earlier key.
+ */
 
 import { hash } from 'node:crypto';
 import { retryConflicts } from '../../platform/database/conflict.ts';

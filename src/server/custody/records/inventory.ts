@@ -1,6 +1,7 @@
 /**
- * Every secret that a server stores or derives (docs/internals/decisions/custody-inventory.md). The records are exhaustive, so a
- * new kind of token, row secret, domain state key or derived key does not compile until it has an entry.
+ * Every secret that a server stores or derives (docs/internals/decisions/custody-inventory.md). The records
+ * are exhaustive, so a new kind of token, row secret, domain state key or derived key does not compile until
+ * it has an entry.
  */
 
 import type { KdfPurpose } from '../../../base/crypto/kdf.ts';

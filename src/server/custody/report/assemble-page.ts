@@ -62,7 +62,9 @@ async function headOf(journal: ReporterParts['journal'], entries: number): Promi
   return '';
 }
 
-/** Lists a backup deleted with `--gone` as a declaration, because the only evidence is the operator's word. */
+/**
+ * Lists a backup deleted with `--gone` as a declaration, because the only evidence is the operator's word.
+ */
 const declaredDeletion = ({ id, deleted }: KnownBackup): ReportPage['declared'] =>
   deleted?.how === 'declared'
     ? [
@@ -85,7 +87,10 @@ const backupsOf = (backups: readonly KnownBackup[]): ReportPage['backups'] =>
       ...(deleted === undefined ? {} : { deleted: toIsoTime(deleted.time) }),
     }));
 
-/** Reports lost declarations. They make every answer incomplete, because a former keeper may still have the seal. */
+/**
+ * Reports lost declarations. They make every answer incomplete, because a former keeper may still have the
+ * seal.
+ */
 export const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
   name: `declarations of ${toIsoTime(time)}`,
   reason:

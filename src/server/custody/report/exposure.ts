@@ -29,8 +29,8 @@ const latest = (a: string | undefined, b: string | undefined): string | undefine
   a === undefined || b === undefined ? undefined : compare(a, b) > 0 ? a : b;
 
 /**
- * Formats the overall range of the periods: `since 2026-11-24` or `2026-11-24 to 2026-12-01`. Returns '' if there are
- * none. `inFull` includes the time of day.
+ * Formats the overall range of the periods: `since 2026-11-24` or `2026-11-24 to 2026-12-01`. Returns '' if
+ * there are none. `inFull` includes the time of day.
  */
 export function exposedText(spans: readonly Exposure[], inFull = false): string {
   const [first] = spans.toSorted((a, b) => compare(a.from, b.from));

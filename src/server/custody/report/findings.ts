@@ -198,7 +198,9 @@ function stolenInClear(facts: readonly Fact[]): readonly string[] {
   );
 }
 
-/** Whether a seal leads to key material. It does not for attended HSMs, which a thief may open by other means. */
+/**
+ * Whether a seal leads to key material. It does not for attended HSMs, which a thief may open by other means.
+ */
 function isUnderSeal(facts: readonly Fact[]): boolean {
   const stored = factsOfKind(facts, 'stored');
   const chain = new Set(

@@ -41,7 +41,10 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   return { columns: [...columns.values()], rows };
 }
 
-/** Returns the answers that are shown by default: the main parties, and by name each stranger who may have access. */
+/**
+ * Returns the answers that are shown by default: the main parties, and by name each stranger who may have
+ * access.
+ */
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
   answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
 
@@ -61,7 +64,10 @@ export function summaryWords({ answers }: SubjectReport): string {
 const COMMON_START = /^(?:A|An|Any|The|Strangers)\b/;
 const lowerCase = (text: string): string => text.toLowerCase();
 
-/** Returns the main party with the worst answer, by a name that `custody ask` accepts, unless all of them are safe. */
+/**
+ * Returns the main party with the worst answer, by a name that `custody ask` accepts, unless all of them are
+ * safe.
+ */
 export function worstParty({ answers }: SubjectReport): string | undefined {
   const main = answers.filter(({ isMain }) => isMain);
   const worst = worstLevel(main.map(({ level }) => level));
@@ -103,7 +109,10 @@ export const groupAlike = (subjects: readonly SubjectReport[]): readonly (readon
   ).values(),
 ];
 
-/** Replaces an alias that several accounts or Regions have with its ARN, so that each printed name is unambiguous. */
+/**
+ * Replaces an alias that several accounts or Regions have with its ARN, so that each printed name is
+ * unambiguous.
+ */
 export function withDistinctAliases(report: Report): Report {
   const uses = Map.groupBy(
     report.subjects.flatMap(({ aliases }) => aliases),

@@ -1,6 +1,6 @@
 /**
- * The JSON form of the report (schemas/custody-report.json), which stores shared data once. 10,000 keys of one kind
- * have the same table, and differ only in names, times and history.
+ * The JSON form of the report (schemas/custody-report.json), which stores shared data once. 10,000 keys of
+ * one kind have the same table, and differ only in names, times and history.
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';

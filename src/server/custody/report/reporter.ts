@@ -121,8 +121,8 @@ function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
 }
 
 /**
- * The maximum number of subjects in one response. A cluster can export any number of keys; the rest must be requested
- * by name.
+ * The maximum number of subjects in one response. A cluster can export any number of keys; the rest must be
+ * requested by name.
  */
 const MAX_SUBJECTS = 500;
 /** The next page reuses the graph of principals only if it is requested within this time. */
@@ -149,7 +149,7 @@ export class Reporter {
     return whatIf.length === 0 ? this : new Reporter({ ...this.#parts, whatIf });
   }
 
-  /** Reports on one subject. Rejects with SubjectError if it is unknown, or TooManyWays if it cannot be evaluated. */
+  /** Reports on one subject. Rejects with SubjectError if it is unknown, or with TooManyWays. */
   async about(name: string): Promise<ReportPage> {
     const { rows, now } = this.#parts;
     // Open the collector first. It records HSM exports, which `findWithHistory` needs to trace imports.

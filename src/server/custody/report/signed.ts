@@ -1,4 +1,7 @@
-/** Signs the pages of a report, and verifies a file of them: docs/internals/formats/evidence.md, "Signed custody report". */
+/**
+ * Signs the pages of a report, and verifies a file of them: docs/internals/formats/evidence.md, "Signed
+ * custody report".
+ */
 import { hash } from 'node:crypto';
 import type { ReportCustodyResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { isObject } from '../../../base/text/json.ts';
@@ -54,7 +57,9 @@ export function parseSignedReport(text: string): {
   throw new TlogError('malformed', 'the file was not written by lockholm custody report --signed');
 }
 
-/** Verifies that the key signed each page and its checkpoint, and that no page is missing. Throws TlogError. */
+/**
+ * Verifies that the key signed each page and its checkpoint, and that no page is missing. Throws TlogError.
+ */
 export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKey) {
   let last: Scope | undefined;
   const verified = pages.map(({ Report, Statement, Signature }, i) => {

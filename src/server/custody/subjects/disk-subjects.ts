@@ -12,7 +12,10 @@ import { keyStateNow } from '../collect/key-use.ts';
 import { diskStates } from '../model/report.ts';
 import { namesOf } from '../words/party-names.ts';
 
-/** Accepts what `findDisk` does. Returns undefined for the name of anything else, and rejects with SubjectError. */
+/**
+ * Accepts what `findDisk` does. Returns undefined for the name of anything else, and rejects with
+ * SubjectError.
+ */
 export async function findDiskSubject(rows: Rows, name: string): Promise<FoundSubject | undefined> {
   if (!/^(?:arn:aws:ec2:|(?:[0-9]{12}\/[a-z0-9-]{1,40}\/)?(?:vol|snap)-[0-9a-f]{17}$)/.test(name))
     return undefined;

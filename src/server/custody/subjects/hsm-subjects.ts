@@ -1,4 +1,6 @@
-/** Looks up HSM subjects by name: clusters that are used directly, and keys that they exported or imported. */
+/**
+ * Looks up HSM subjects by name: clusters that are used directly, and keys that they exported or imported.
+ */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -8,8 +10,8 @@ import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { clusterKeysHistory, hsmKeyHistory, hsmKeySubject } from '../collect/key-history.ts';
 
 /**
- * Looks up a cluster id, a cluster ARN or `CLUSTER/0xHANDLE`. Returns undefined for a name of any other form. Rejects
- * with SubjectError if the subject does not exist.
+ * Looks up a cluster id, a cluster ARN or `CLUSTER/0xHANDLE`. Returns undefined for a name of any other form.
+ * Rejects with SubjectError if the subject does not exist.
  */
 export async function findInHsms(rows: Rows, text: string): Promise<FoundSubject | undefined> {
   const whole = clusterIdIn(text);

@@ -16,7 +16,9 @@ import type { Sources } from '../collect/sources.ts';
 
 const MAX_DEPENDENTS = 1000;
 
-/** `sources` MUST be the view of `account`. Rejects with SubjectError unless `arn` is a key of that account. */
+/**
+ * `sources` MUST be the view of `account`. Rejects with SubjectError unless `arn` is a key of that account.
+ */
 export async function listKeyDependents(
   { rows, keyOutputs }: Sources,
   account: AccountId,

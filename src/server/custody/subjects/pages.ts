@@ -1,4 +1,7 @@
-/** Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, HSM clusters, other resources. */
+/**
+ * Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, HSM clusters,
+ * other resources.
+ */
 
 import { keyArn } from '../../../base/ids.ts';
 import { bucketName, sseS3Name } from '../../../custody/names.ts';
@@ -30,7 +33,8 @@ type Stage = TableName;
 const LINEAGE_PAGE = 500;
 
 /**
- * Returns a page, which may be empty even if more follow. An invalid cursor restarts the listing instead of failing.
+ * Returns a page, which may be empty even if more follow. An invalid cursor restarts the listing instead of
+ * failing.
  */
 export async function pageOfSubjects(
   rows: Rows,
@@ -82,7 +86,9 @@ async function namesOf(
   return destroyed.flat();
 }
 
-/** Parses the key name at the start of a row id. Returns nothing for lineage rows that do not belong to a key. */
+/**
+ * Parses the key name at the start of a row id. Returns nothing for lineage rows that do not belong to a key.
+ */
 const keyIn = (row: string): readonly KeyName[] => keyInRow(row, row.split('/')[2] ?? '');
 
 async function keyExists(rows: Rows, name: KeyName): Promise<boolean> {

@@ -10,7 +10,10 @@ export interface Person {
   readonly principal?: string;
 }
 
-/** Returns undefined for other names, which may be those of parties or accounts. A session stands for its role. */
+/**
+ * Returns undefined for other names, which may be those of parties or accounts. A session stands for its
+ * role.
+ */
 export function parsePerson(name: string): Person | undefined {
   if (['anybody', 'anyone', 'anonymous', '*'].includes(name.toLowerCase())) return { account: 'anybody' };
   const id = /^(?:account )?(\d{12})$/.exec(name)?.[1];

@@ -1,4 +1,7 @@
-/** The resources that services declare as encrypted under KMS keys. Each is judged like an object under those keys. */
+/**
+ * The resources that services declare as encrypted under KMS keys. Each is judged like an object under those
+ * keys.
+ */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { parseResourceArn } from '../../platform/service/resource.ts';
@@ -13,7 +16,9 @@ export const encryptedTypes = services
   .flatMap(({ resources }) => resources)
   .filter(({ encryptedUnder }) => encryptedUnder !== 'none');
 
-/** Returns undefined if `arn` is not of such a type. Rejects with SubjectError if there is nothing to judge. */
+/**
+ * Returns undefined if `arn` is not of such a type. Rejects with SubjectError if there is nothing to judge.
+ */
 export async function findResource(rows: Rows, arn: string): Promise<FoundSubject | undefined> {
   for (const type of encryptedTypes) {
     const at = parseResourceArn(type, arn);

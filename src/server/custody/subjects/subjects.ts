@@ -27,9 +27,9 @@ import { distinctKeys, findResource } from './resource-subjects.ts';
 import { abbreviatedKeyId, normalizeSubject } from './subject-name.ts';
 
 /**
- * Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket name, `sse-s3:ACCOUNT`, a
- * volume or snapshot, a cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is optional unless a bucket has the same name. Rejects
- * with SubjectError.
+ * Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket name,
+ * `sse-s3:ACCOUNT`, a volume or snapshot, a cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is
+ * optional unless a bucket has the same name. Rejects with SubjectError.
  */
 export async function findSubject(rows: Rows, given: string): Promise<FoundSubject> {
   const text = normalizeSubject(given);
@@ -54,7 +54,10 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
   return findSubject(rows, `alias/${text}`);
 }
 
-/** Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on this. */
+/**
+ * Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on
+ * this.
+ */
 export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
   const found = await findSubject(sources.rows, given);
   const { kind, materials = [], earlier = [], bucketKeys: [own] = [] } = found;
@@ -110,8 +113,8 @@ async function aliased(rows: Rows, row: string): Promise<readonly KeyName[]> {
 }
 
 /**
- * Combines a key id with the account and Region of a row id, `<account>/<region>/...`. Returns nothing if one is
- * invalid.
+ * Combines a key id with the account and Region of a row id, `<account>/<region>/...`. Returns nothing if one
+ * is invalid.
  */
 export function keyInRow(row: string, id: string): readonly KeyName[] {
   const [account = '', region = ''] = row.split('/');
@@ -119,7 +122,10 @@ export function keyInRow(row: string, id: string): readonly KeyName[] {
   return name.account && name.region && name.id ? [name as KeyName] : [];
 }
 
-/** Finds a key by id, or a destroyed key through its lineage. For a multi-Region key, it returns the primary key. */
+/**
+ * Finds a key by id, or a destroyed key through its lineage. For a multi-Region key, it returns the primary
+ * key.
+ */
 async function keysOfId(rows: Rows, id: KeyId): Promise<readonly KeyName[]> {
   for await (const { id: row, value } of scanAll(rows, keyTable, ''))
     if (row.split('/')[2] === id) return [{ ...value, region: regionsOf(value).primary, id }];

@@ -1,4 +1,7 @@
-/** Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first account. */
+/**
+ * Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first
+ * account.
+ */
 
 import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
 import { validationError } from '../../../base/errors.ts';

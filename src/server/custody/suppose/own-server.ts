@@ -1,4 +1,7 @@
-/** Derives the facts of Lockholm on your own machine, in front of the provider's bucket, from those of this server. */
+/**
+ * Derives the facts of Lockholm on your own machine, in front of the provider's bucket, from those of this
+ * server.
+ */
 
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { withDefaults } from '../../../custody/defaults.ts';
@@ -23,8 +26,8 @@ const powers: readonly Fact['fact'][] = [
 ];
 
 /**
- * You take over every power of the provider, which keeps only the bucket. The new server has a new seal and new keys,
- * so nothing that the provider or its former staff had before counts.
+ * You take over every power of the provider, which keeps only the bucket. The new server has a new seal and
+ * new keys, so nothing that the provider or its former staff had before counts.
  */
 export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const { facts } = withDefaults({

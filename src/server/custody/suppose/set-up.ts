@@ -55,7 +55,10 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   };
 }
 
-/** Returns the sources of a server that has always had this set-up. Declarations about other things still apply. */
+/**
+ * Returns the sources of a server that has always had this set-up. Declarations about other things still
+ * apply.
+ */
 export async function supposeSetUp<S extends Sources>(
   sources: S,
   account: AccountId,

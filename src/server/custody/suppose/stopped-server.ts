@@ -7,8 +7,8 @@ const supposed = assumed('the report was requested for a stopped server');
 const INTRUDER = 'thief-of-running-machine';
 
 /**
- * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the calls that
- * they accept. Processes on other or unknown hosts keep running.
+ * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the
+ * calls that they accept. Processes on other or unknown hosts keep running.
  */
 export const factsWhileStopped = ({ at, facts }: Facts, host: string): Facts => ({
   at,

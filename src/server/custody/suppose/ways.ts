@@ -1,4 +1,7 @@
-/** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/internals/decisions/custody-levels.md#what-if. */
+/**
+ * The eight ways to encrypt. Each is judged as a new key, with the facts of this server:
+ * docs/internals/decisions/custody-levels.md#what-if.
+ */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';

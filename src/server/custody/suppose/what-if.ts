@@ -1,6 +1,7 @@
 /**
- * Changes that a question can suppose: docs/internals/decisions/custody-levels.md#what-if. They replace what the collector reads, so the same
- * collectors and rules judge them, with the subject's own policies, parties and history.
+ * Changes that a question can suppose: docs/internals/decisions/custody-levels.md#what-if. They replace what
+ * the collector reads, so the same collectors and rules judge them, with the subject's own policies, parties
+ * and history.
  */
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
@@ -144,7 +145,9 @@ export function supposeSubject(found: FoundSubject, whatIf: readonly WhatIf[], n
   return { ...moved, keys };
 }
 
-/** Moving a key would not undo its exposure, so the material is new. A KMS key keeps its policy and grants. */
+/**
+ * Moving a key would not undo its exposure, so the material is new. A KMS key keeps its policy and grants.
+ */
 function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
   const materials = [newMaterial(found.account, now, newClusters.own)];
   const keys = found.keys.map(

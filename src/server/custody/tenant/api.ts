@@ -1,4 +1,6 @@
-/** The custody operations of one account: those that it shares with the operator, and those of the console. */
+/**
+ * The custody operations of one account: those that it shares with the operator, and those of the console.
+ */
 
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';

@@ -1,4 +1,7 @@
-/** Selects the declarations that a tenant may see. A missing declaration counts at its worst, so hiding one is safe. */
+/**
+ * Selects the declarations that a tenant may see. A missing declaration counts at its worst, so hiding one is
+ * safe.
+ */
 
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
 import { accountAliases, builtInParties } from '../../../custody/names.ts';
@@ -31,7 +34,8 @@ export function declarationsFor(viewer: Viewer, all: readonly Declared[]): reado
     (party === undefined || shown.has(party)) &&
     (account === undefined || accountAliases(viewer.id, viewer.name).includes(account));
   const parties = all.filter(({ fact }) => fact === 'party');
-  // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden ones.
+  // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden
+  // ones.
   const placeholders = ROLES.flatMap((kind) => {
     const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
     if (hidden === undefined) return [];

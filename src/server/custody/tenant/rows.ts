@@ -7,7 +7,10 @@ import type { Table } from '../../platform/database/table.ts';
 import { bucketTable } from '../../services/s3/index.ts';
 import { encryptedTypes } from '../subjects/resource-subjects.ts';
 
-/** A row's owner is named by the start of its id, by its member `account`, or by the bucket that starts its id. */
+/**
+ * A row's owner is named by the start of its id, by its member `account`, or by the bucket that starts its
+ * id.
+ */
 type Ownership = 'id' | 'member' | 'bucket' | 'server';
 
 const tables: Readonly<Record<Ownership, readonly string[]>> = {
@@ -32,7 +35,9 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
   server: ['setting', 'custodian-rules', 'backed-up-pool', 'content-provider'],
 };
 
-/** Throws for a table that is not listed. Showing it could leak, and hiding it could turn an answer into "No". */
+/**
+ * Throws for a table that is not listed. Showing it could leak, and hiding it could turn an answer into "No".
+ */
 function ownershipOf(table: string): Ownership {
   const found = Object.entries(tables).find(([, names]) => names.includes(table));
   if (found === undefined) throw new Error(`the owners of the rows of table ${table} are not defined`);
@@ -60,7 +65,10 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
     return row !== undefined && (await isOwn(by, row)) ? row : undefined;
   }
 
-  /** Fills the page with the account's rows, so that neither its length nor its cursor depends on other accounts. */
+  /**
+   * Fills the page with the account's rows, so that neither its length nor its cursor depends on other
+   * accounts.
+   */
   async function scan<T>(
     table: Table<T>,
     prefix: string,

@@ -1,6 +1,6 @@
 /**
- * Builds what a tenant's report may read: docs/internals/decisions/custody-reach.md#a-tenants-report. Each source is listed here, so a new
- * one is a type error until it has been reviewed.
+ * Builds what a tenant's report may read: docs/internals/decisions/custody-reach.md#a-tenants-report. Each
+ * source is listed here, so a new one is a type error until it has been reviewed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -139,7 +139,9 @@ function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly D
 /** Names that end in the id of something that an account owns. */
 const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
 
-/** Returns the ids of the account's keys, materials, clusters and buckets, if a declaration could name one. */
+/**
+ * Returns the ids of the account's keys, materials, clusters and buckets, if a declaration could name one.
+ */
 async function idParts(rows: Rows, declared: readonly Declared[]): Promise<ReadonlySet<string>> {
   const parts = new Set<string>();
   if (!declared.some(({ about }) => Object.values(about).some((name) => OWNED.test(name)))) return parts;

@@ -1,6 +1,7 @@
 /**
- * Answers custody questions on a thread of their own (docs/internals/decisions/taking-turns.md). An evaluation can take a second
- * and cannot be interrupted. The thread has no state of the server: it asks the front for each row and fact.
+ * Answers custody questions on a thread of their own (docs/internals/decisions/taking-turns.md). An
+ * evaluation can take a second and cannot be interrupted. The thread has no state of the server: it asks the
+ * front for each row and fact.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
@@ -53,7 +54,10 @@ export class CustodyThread {
     this.#calls = callsOf(sources);
   }
 
-  /** Answers from the view of `account`, or from the operator's if it is undefined. Starts the thread if necessary. */
+  /**
+   * Answers from the view of `account`, or from the operator's if it is undefined. Starts the thread if
+   * necessary.
+   */
   async answer<N extends keyof Operations>(
     account: AccountId | undefined,
     name: N,

@@ -11,7 +11,9 @@ import type { ReporterParts } from '../model/parts.ts';
 /** The members that a tenant's view or a question adds. */
 type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
 
-/** The sources in the front. None is optional, so that a new one is a type error until the thread has it too. */
+/**
+ * The sources in the front. None is optional, so that a new one is a type error until the thread has it too.
+ */
 export interface FrontSources {
   readonly all: Required<Omit<ReporterParts, Added | 'hsm'>>;
   readonly clusters: Required<ClusterParts>;
@@ -44,7 +46,10 @@ export type Calls = {
   [N in keyof Members as Members[N] extends (...args: never[]) => unknown ? N : never]: Members[N];
 };
 
-/** The operations of the thread. Only the operator may call `WhoCan`, and tenants have some that the operator lacks. */
+/**
+ * The operations of the thread. Only the operator may call `WhoCan`, and tenants have some that the operator
+ * lacks.
+ */
 export type Operations = {
   [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
 } & {
@@ -107,7 +112,9 @@ export interface Part {
   readonly items: readonly unknown[];
 }
 
-/** Returns the small facts that the report reads often. Each message to the thread has their present values. */
+/**
+ * Returns the small facts that the report reads often. Each message to the thread has their present values.
+ */
 export const readingsOf = ({ all }: FrontSources) => ({
   now: all.now(),
   sessionKeysSince: all.sessionKeysSince(),

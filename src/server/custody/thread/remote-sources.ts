@@ -82,7 +82,10 @@ const refuse = (): Promise<never> =>
   Promise.reject(new Error('the custody thread supports only get and scan'));
 
 function remoteRows({ later }: FrontCalls): Rows {
-  /** Every read goes to the front. An unchanged row stays the same object, so that its policies are compiled once. */
+  /**
+   * Every read goes to the front. An unchanged row stays the same object, so that its policies are compiled
+   * once.
+   */
   const known = new LruCache<Stored<unknown>>({ bytes: 16 * MIB, sizeOf: encodedSize });
 
   async function get<T>({ name }: ReadTable<T>, id: string): Promise<Stored<T> | undefined> {

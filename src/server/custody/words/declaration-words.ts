@@ -1,4 +1,7 @@
-/** Puts the declared facts of a report, such as `law(staff, EU)`, into words for readers who do not know their names. */
+/**
+ * Puts the declared facts of a report, such as `law(staff, EU)`, into words for readers who do not know their
+ * names.
+ */
 
 import { type FactName, OPERATOR, vocabulary } from '../../../custody/facts.ts';
 import { parseLaw } from '../../../custody/laws.ts';

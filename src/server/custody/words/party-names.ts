@@ -126,7 +126,9 @@ export const tenantKinds: readonly string[] = [
 const known = (kind: string): PartyNames | undefined =>
   Object.hasOwn(partyNames, kind) ? partyNames[kind as keyof typeof partyNames] : undefined;
 
-/** Returns a display name, such as `the hosting company` or `the US government`. A declared name is unchanged. */
+/**
+ * Returns a display name, such as `the hosting company` or `the US government`. A declared name is unchanged.
+ */
 export function partyWords(name: string): string {
   if (name === SLOT_HOLDERS) return 'the seal’s holders';
   const text = lawOfGovernment(name);

@@ -17,7 +17,10 @@ import {
 import { type AccessPath, type AccessStep, stepSentence } from '../collect/access-path.ts';
 import { capitalize, joinWords, partyWords } from './party-names.ts';
 
-/** Returns the steps in the order in which an actor would take them, each once. `calls` detail the uses of the API. */
+/**
+ * Returns the steps in the order in which an actor would take them, each once. `calls` detail the uses of the
+ * API.
+ */
 export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): readonly PathStep[] {
   const steps = new Map<string, PathStep>();
   const visit = ({ conclusion, rule, facts, because }: Step): void => {

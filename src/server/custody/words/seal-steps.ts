@@ -1,6 +1,6 @@
 /**
- * The steps to a seal that a stolen machine cannot open: docs/operate/seals.md. A command starts in lower case, work by
- * hand is a sentence, and words in capitals are for the reader to fill in.
+ * The steps to a seal that a stolen machine cannot open: docs/operate/seals.md. A command starts in lower
+ * case, work by hand is a sentence, and words in capitals are for the reader to fill in.
  */
 
 export const ADD_QUORUM = [

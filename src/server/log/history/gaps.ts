@@ -1,4 +1,7 @@
-/** Records the times from which the journal may lack events, for the operator and every account: docs/internals/formats/history.md. */
+/**
+ * Records the times from which the journal may lack events, for the operator and every account:
+ * docs/internals/formats/history.md.
+ */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { rootArn } from '../../../base/ids.ts';
@@ -23,7 +26,9 @@ const KEPT = 100;
 export const listGaps = async (rows: Pick<Rows, 'get'>): Promise<readonly Gap[]> =>
   (await rows.get(gapsTable, GAPS_ROW))?.value.gaps ?? [];
 
-/** Journals a gap, unless another node has. It also ends all console sessions, because a sign-out may be lost. */
+/**
+ * Journals a gap, unless another node has. It also ends all console sessions, because a sign-out may be lost.
+ */
 export async function recordGap(
   gap: Gap,
   database: Queryable,

@@ -1,4 +1,7 @@
-/** Keeps what a node has seen in its data folder, where the database cannot take it back: docs/internals/formats/history.md. */
+/**
+ * Keeps what a node has seen in its data folder, where the database cannot take it back:
+ * docs/internals/formats/history.md.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { historyPath } from '../../../base/files/data-files.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';

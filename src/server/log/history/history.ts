@@ -1,10 +1,11 @@
 /**
- * A `History` says how far a server had come when a node last saw it: docs/internals/decisions/one-history.md.
+ * A `History` says how far a server had come when a node last saw it:
+ * docs/internals/decisions/one-history.md.
  *
- * A database can go back in time, through a failover, a snapshot or a copy, and it cannot notice that itself. The lost
- * commits cannot be inspected either, so a history has a position for each kind of loss. Indexes alone would not do,
- * because a database that went back gives them out again. A position therefore names an event, whose id is random and
- * whose entry is authenticated. Heartbeats move only `commit`.
+ * A database can go back in time, through a failover, a snapshot or a copy, and it cannot notice that itself.
+ * The lost commits cannot be inspected either, so a history has a position for each kind of loss. Indexes
+ * alone would not do, because a database that went back gives them out again. A position therefore names an
+ * event, whose id is random and whose entry is authenticated. Heartbeats move only `commit`.
  */
 import { DAY_MS } from '../../../base/clock.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
@@ -47,7 +48,10 @@ export type Loss = 'nothing' | 'bookkeeping' | 'events' | 'decisions';
 /** The clocks of nodes differ by less than this. */
 const SKEW_MS = 120_000;
 
-/** Returns what the database lacks of a history, and has not recorded yet. Rejects with JournalError or StoreError. */
+/**
+ * Returns what the database lacks of a history, and has not recorded yet. Rejects with JournalError or
+ * StoreError.
+ */
 export async function findLoss(history: History, store: StoredHistory): Promise<Loss> {
   const { log = history.log, journal } = store;
   if (history.earlier.includes(log)) return 'decisions';

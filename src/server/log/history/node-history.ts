@@ -1,9 +1,10 @@
 /**
  * Keeps the history of a running node up to date.
  *
- * A change to a key or a right is committed first, then backed up, and only then acknowledged. Under load a failover
- * nearly always finds one that is in no point yet. Its caller gets an error, so it may be lost. A change therefore
- * counts as decided only once the wait for the repository has ended, and the database is seen to have it still.
+ * A change to a key or a right is committed first, then backed up, and only then acknowledged. Under load a
+ * failover nearly always finds one that is in no point yet. Its caller gets an error, so it may be lost. A
+ * change therefore counts as decided only once the wait for the repository has ended, and the database is
+ * seen to have it still.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../base/clock.ts';

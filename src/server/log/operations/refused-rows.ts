@@ -121,7 +121,10 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
   }),
 ];
 
-/** A server that started on refused rows may have them in memory, so it only lets the operator read and accept. */
+/**
+ * A server that started on refused rows may have them in memory, so it only lets the operator read and
+ * accept.
+ */
 export function requireAllowedWhileHeld({ caller, bound: { operation } }: PipelineCall): void {
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
     return;

@@ -74,7 +74,8 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
         throw new ServiceError('CheckpointFailedException', message);
       }),
   }),
-  // These two return the head and the tiles as they are, because `lockholm audit verify` does not rely on the server's checks.
+  // These two return the head and the tiles as they are, because `lockholm audit verify` does not rely on the
+  // server's checks.
   operatorOperation({
     name: 'ReadTree',
     input: structure({}),

@@ -1,4 +1,6 @@
-/** Keeps the bytes of bundles: in the data folder of a single server, or in a table of the nodes' database. */
+/**
+ * Keeps the bytes of bundles: in the data folder of a single server, or in a table of the nodes' database.
+ */
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';

@@ -34,15 +34,17 @@ export interface TileSource {
 }
 
 /**
- * Returns the hashes of a tile, or undefined if there is none. The checksum finds only accidents, so the caller MUST
- * compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's bundle is damaged for good.
+ * Returns the hashes of a tile, or undefined if there is none. The checksum finds only accidents, so the
+ * caller MUST compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's bundle is
+ * damaged for good.
  */
 export async function readTile(source: TileSource, prefix: string, level: number, index: number) {
   const [number, slot] =
     level === 0 ? [Math.floor(index / TILE_WIDTH), index % TILE_WIDTH] : [index, TILE_WIDTH];
   const findBundle = async () =>
     level > 1 ? undefined : (await source.get(bundleTable, bundleId(prefix, number)))?.value;
-  // A bundle comes first, because a forged row of a tile stays beside it. It may also replace the row meanwhile.
+  // A bundle comes first, because a forged row of a tile stays beside it. It may also replace the row
+  // meanwhile.
   let bundle = await findBundle();
   const row = bundle === undefined ? await source.get(tileTable, tileId(prefix, level, index)) : undefined;
   if (row !== undefined) return Buffer.from(String(row.value.hashes), 'base64');

@@ -31,8 +31,9 @@ export const publishedOf = (
 });
 
 /**
- * A witness that fails is recorded in the result. If nothing has changed, nothing is written, and a witness that has
- * cosigned is asked again only with `isFirst`: the stored cosignatures may have been put back with the log.
+ * A witness that fails is recorded in the result. If nothing has changed, nothing is written, and a witness
+ * that has cosigned is asked again only with `isFirst`: the stored cosignatures may have been put back with
+ * the log.
  */
 export async function signCheckpoint(
   parts: TreeParts,

@@ -42,7 +42,10 @@ export function collectLeaves(
 
 const chainsHash = (chains: DigestChains): string => hash('sha256', canonicalJson(chains), 'base64');
 
-/** Stores that retention is about to remove the entries before `first`. Every later digest repeats that to its account. */
+/**
+ * Stores that retention is about to remove the entries before `first`. Every later digest repeats that to its
+ * account.
+ */
 export async function recordExpiry(
   { treeRows, clock }: Pick<TreeParts, 'treeRows' | 'clock'>,
   first: number,
@@ -63,7 +66,10 @@ async function readJournalState(
   return { first, rules: (await getRules(rows))?.hash ?? '', ...(expiry && { expiry: expiry.value }) };
 }
 
-/** Returns the digests up to the index `to`, and the changes that MUST be committed with them. Rejects with TlogError. */
+/**
+ * Returns the digests up to the index `to`, and the changes that MUST be committed with them. Rejects with
+ * TlogError.
+ */
 export async function buildDigests(parts: TreeParts, record: TreeRecord, found: AccountLeaves, to: number) {
   const { treeRows, encodeEvent, clock, region } = parts;
   const events: EncodedEvent[] = [];

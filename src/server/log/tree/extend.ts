@@ -26,7 +26,10 @@ import { type CurrentTree, currentOrigin, readRecord } from './stored-tree.ts';
 export const STEP_ENTRIES = 16_384;
 const STEP_ACCOUNTS = 2000;
 
-/** Gives the current log its tree. After a restore that is the tree of the log before, if the journal still fits it. */
+/**
+ * Gives the current log its tree. After a restore that is the tree of the log before, if the journal still
+ * fits it.
+ */
 export async function beginTree(parts: TreeParts): Promise<void> {
   const stored = await readRecord(parts.treeRows);
   const origin = await currentOrigin(parts.rows);
@@ -76,8 +79,9 @@ async function canContinue(parts: TreeParts, record: TreeRecord): Promise<boolea
 }
 
 /**
- * Adds one step of the entries before `end`, and returns the index that it has reached. Tiles, digests and their chains
- * are one commit, so a kill neither loses nor repeats a digest. Rejects with TlogError if the journal contradicts the tree.
+ * Adds one step of the entries before `end`, and returns the index that it has reached. Tiles, digests and
+ * their chains are one commit, so a kill neither loses nor repeats a digest. Rejects with TlogError if the
+ * journal contradicts the tree.
  */
 export async function extendTree(parts: TreeParts, current: CurrentTree, end: number, hasDigests: boolean) {
   const { stored, tree } = current;

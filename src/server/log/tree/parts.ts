@@ -16,7 +16,10 @@ export interface TreeParts extends EventParts {
   readonly treeRows: Rows;
   readonly engine: Engine;
   readonly historyFile: HistoryFile;
-  /** Resolves when the repository has the tree, or is known to be unavailable. A failover then keeps a checkpoint true. */
+  /**
+   * Resolves when the repository has the tree, or is known to be unavailable. A failover then keeps a
+   * checkpoint true.
+   */
   readonly backedUp?: () => Promise<unknown>;
   /** Returns the witnesses of the settings. */
   readonly witnesses: () => readonly Witness[];

@@ -1,7 +1,8 @@
 /**
- * Loads the tree from its rows. A MAC does not show that a row is the newest, so each node also keeps the last head that
- * it saw in memory, and that of the last checkpoint in its data folder. A tree that does not extend them is refused, and
- * so is never signed. A failover may take back a head that was not signed, and then the front restarts.
+ * Loads the tree from its rows. A MAC does not show that a row is the newest, so each node also keeps the
+ * last head that it saw in memory, and that of the last checkpoint in its data folder. A tree that does not
+ * extend them is refused, and so is never signed. A failover may take back a head that was not signed, and
+ * then the front restarts.
  */
 import { parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError, type TreeHead } from '../../../base/tlog/merkle.ts';

@@ -1,9 +1,11 @@
 /**
- * Keeps the tiles of the tree. If all stayed in rows, every call would enlarge the database for ever, and with it each
- * erasure and each snapshot. So only the newest tiles are rows, which commit together with the head. When 65,536 leaves
- * are complete, their tiles move into a bundle, which never changes and is named by one small row.
+ * Keeps the tiles of the tree. If all stayed in rows, every call would enlarge the database for ever, and
+ * with it each erasure and each snapshot. So only the newest tiles are rows, which commit together with the
+ * head. When 65,536 leaves are complete, their tiles move into a bundle, which never changes and is named by
+ * one small row.
  *
- * A bundle is durable before the commit that names it and deletes its tiles, so a kill only causes it to be written again.
+ * A bundle is durable before the commit that names it and deletes its tiles, so a kill only causes it to be
+ * written again.
  */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../base/ids.ts';
@@ -71,13 +73,19 @@ export class Tiles {
     return TileTree.open(head, record.first, (level, index) => this.read(record.prefix, level, index));
   }
 
-  /** Returns a whole bundle, which it rebuilds if that is needed. If it is lost, this logs that and returns undefined. */
+  /**
+   * Returns a whole bundle, which it rebuilds if that is needed. If it is lost, this logs that and returns
+   * undefined.
+   */
   async readBundle(bundle: Bundle): Promise<Buffer | undefined> {
     const bytes = await this.#parts.store.read(bundle.sha256, 0, BUNDLE_BYTES);
     return hash('sha256', bytes) === bundle.sha256 ? bytes : this.#rebuildOnce(bundle);
   }
 
-  /** Checks one bundle, and another for each `turn`, so that damage is found while the journal can still mend it. */
+  /**
+   * Checks one bundle, and another for each `turn`, so that damage is found while the journal can still mend
+   * it.
+   */
   async check(record: TreeRecord, turn: number): Promise<void> {
     const first = firstBundle(record);
     const count = (record.bundled ?? first) - first;
@@ -92,8 +100,8 @@ export class Tiles {
   }
 
   /**
-   * Moves the next tiles into a bundle, or else deletes some rows of an abandoned tree. Returns false if there was
-   * nothing to do. Rejects with StoreError `conflict` if the head has changed.
+   * Moves the next tiles into a bundle, or else deletes some rows of an abandoned tree. Returns false if
+   * there was nothing to do. Rejects with StoreError `conflict` if the head has changed.
    */
   async shrinkRows(head: Stored<TreeRecord>): Promise<boolean> {
     const { rows, log } = this.#parts;
@@ -112,7 +120,10 @@ export class Tiles {
     return true;
   }
 
-  /** Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short or missing. */
+  /**
+   * Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short
+   * or missing.
+   */
   async #writeBundle(record: TreeRecord, number: number): Promise<RowsChange> {
     const { rows } = this.#parts;
     const { prefix, first } = record;
@@ -135,7 +146,10 @@ export class Tiles {
     return joinChanges(await this.#store(record, number, tiles), deletions);
   }
 
-  /** Returns the change that adds the bundle, or no change if the journal lacks its entries. The level above checks them. */
+  /**
+   * Returns the change that adds the bundle, or no change if the journal lacks its entries. The level above
+   * checks them.
+   */
   async #bundleFromJournal(record: TreeRecord, number: number): Promise<RowsChange> {
     const tiles = await this.#tilesFromJournal(firstLeaf(record, number));
     const above = await (await this.open(record)).tile(2, Math.floor(number / TILE_WIDTH));
@@ -183,7 +197,10 @@ export class Tiles {
     return isRight ? bytes : undefined;
   }
 
-  /** Returns the tiles of the bundle whose first real leaf is `first`, or undefined if the journal lacks an entry. */
+  /**
+   * Returns the tiles of the bundle whose first real leaf is `first`, or undefined if the journal lacks an
+   * entry.
+   */
   async #tilesFromJournal(first: number): Promise<readonly Buffer[] | undefined> {
     const number = Math.floor(first / BUNDLE_LEAVES);
     const edge = TreeEdge.blank(first);

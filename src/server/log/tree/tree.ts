@@ -112,8 +112,9 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Signs a checkpoint before an approved action. If the rules ask for cosignatures, it has an entry that names the
-   * request, and this rejects with WitnessesRequiredException unless enough of their witnesses cosign it.
+   * Signs a checkpoint before an approved action. If the rules ask for cosignatures, it has an entry that
+   * names the request, and this rejects with WitnessesRequiredException unless enough of their witnesses
+   * cosign it.
    */
   async beforeAction(request: string, { witnesses = [], cosignatures = 0 }: Rules): Promise<void> {
     // Digests at this moment would reveal an order whose notice is delayed.
@@ -131,7 +132,10 @@ export class ServerTree implements LogTree {
     if (count < cosignatures) throw notWitnessed(cosignatures, `has ${count} (${failures.join('; ')})`);
   }
 
-  /** The leader publishes each minute. In between it adds full steps, so that a busy server never has many waiting. */
+  /**
+   * The leader publishes each minute. In between it adds full steps, so that a busy server never has many
+   * waiting.
+   */
   readonly lead: LeaderWork = ({ signal }) => {
     const { journal, report } = this.#parts;
     let due = performance.now() + this.#intervalMs;
@@ -159,7 +163,10 @@ export class ServerTree implements LogTree {
     await this.#queue.idle();
   }
 
-  /** Each bundle takes a turn of its own, so that checkpoints continue while a backlog of tiles leaves the rows. */
+  /**
+   * Each bundle takes a turn of its own, so that checkpoints continue while a backlog of tiles leaves the
+   * rows.
+   */
   async #keepTiles(signal: AbortSignal): Promise<void> {
     const { treeRows, tiles, clock } = this.#parts;
     const shrink = async () => {

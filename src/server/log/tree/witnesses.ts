@@ -28,7 +28,10 @@ export interface Submission {
   readonly signal: AbortSignal;
 }
 
-/** Returns a verified cosignature. Rejects with WitnessError, or with TlogError if the tree's tiles are damaged. */
+/**
+ * Returns a verified cosignature. Rejects with WitnessError, or with TlogError if the tree's tiles are
+ * damaged.
+ */
 export async function requestCosignature(witness: Witness, submission: Submission): Promise<Cosignature> {
   const { note, tree, signal } = submission;
   let { oldSize } = submission;

@@ -19,7 +19,10 @@ import type { OperatorParts } from '../parts.ts';
 
 const NOTICE_DAYS = 7;
 
-/** Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can object. */
+/**
+ * Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can
+ * object.
+ */
 export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
   operatorOperation({
     name: 'AnnounceRootRecipient',

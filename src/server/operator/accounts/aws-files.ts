@@ -13,8 +13,8 @@ export const credentialsSection = (profile: string, key: ProfileKey): string =>
   `[${profile}]\naws_access_key_id = ${key.accessKeyId}\naws_secret_access_key = ${key.secretAccessKey}\n`;
 
 /**
- * Formats a section of a config file, where every profile but `default` has a prefix. Without the S3 setting, Python
- * clients sign URLs and forms with Signature Version 2, which does not work with SSE-KMS.
+ * Formats a section of a config file, where every profile but `default` has a prefix. Without the S3 setting,
+ * Python clients sign URLs and forms with Signature Version 2, which does not work with SSE-KMS.
  */
 export const configSection = (profile: string, endpoint: string, region: string): string =>
   `[${profile === 'default' ? profile : `profile ${profile}`}]
@@ -25,8 +25,9 @@ s3 =
 `;
 
 /**
- * Formats the last line of a profile and the section that it refers to. Clients of S3 Control put the account id before
- * the host, which therefore must be a name. Returns an empty text unless the host is the address of `localhost`.
+ * Formats the last line of a profile and the section that it refers to. Clients of S3 Control put the account
+ * id before the host, which therefore must be a name. Returns an empty text unless the host is the address of
+ * `localhost`.
  */
 export function s3ControlSection(profile: string, endpoint: string): string {
   const named = endpoint.replace(/\/\/(?:127\.0\.0\.1|\[::1\])(?=:|$)/, '//localhost');

@@ -23,7 +23,8 @@ import { accessKeySecret, secretOf } from './access-key-secret.ts';
 import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
 
 /**
- * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
+ * Creates an account with an administrator, and access keys for it and the root. Only this response has the
+ * secrets.
  */
 export const createAccount = (parts: OperatorParts) =>
   operatorOperation({

@@ -7,8 +7,8 @@ import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platf
 export type EnsureAccount = (id: AccountId, name?: string) => Promise<void>;
 
 /**
- * Returns a function that creates an account unless it exists. The new account has no access key until `lockholm
- * account create-access-key` creates one.
+ * Returns a function that creates an account unless it exists. The new account has no access key until
+ * `lockholm account create-access-key` creates one.
  */
 export const ensureAccount =
   (rows: Rows, events: EventParts): EnsureAccount =>

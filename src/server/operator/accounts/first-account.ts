@@ -1,7 +1,7 @@
 /**
- * The first account of a new data folder, with a root access key in files that AWS clients read. The secret exists
- * only in a reply of an engine and in that file. If the server ends between the two, the next start creates another
- * key. Files that the user removes are not created again.
+ * The first account of a new data folder, with a root access key in files that AWS clients read. The secret
+ * exists only in a reply of an engine and in that file. If the server ends between the two, the next start
+ * creates another key. Files that the user removes are not created again.
  */
 
 import { rename } from 'node:fs/promises';
@@ -45,7 +45,10 @@ const firstKeyTable = settingTable.as<FirstKey>();
 const ACCOUNT_NAME = 'default';
 const ROW_ID = 'first-access-key';
 
-/** Creates the first account if needed, and updates the files for AWS clients. Call it once the server listens. */
+/**
+ * Creates the first account if needed, and updates the files for AWS clients. Call it once the server
+ * listens.
+ */
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
   const first = await rows.get(firstKeyTable, ROW_ID);
@@ -57,7 +60,10 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
   await markWritten(rows);
 }
 
-/** Creates the first account of several nodes. It has no access key, because a node's disk is no place for one. */
+/**
+ * Creates the first account of several nodes. It has no access key, because a node's disk is no place for
+ * one.
+ */
 export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
   if ((await getAccount(rows, FIRST_ACCOUNT)) !== undefined || (await getRules(rows)) !== undefined) return;
   const created = events.clock.now();

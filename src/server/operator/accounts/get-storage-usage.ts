@@ -31,7 +31,10 @@ const output = structure({
         ContentBytes: count,
         /** The provisioned size of its volumes and snapshots. */
         VolumeBytes: count,
-        /** The blocks that it has written to them. Absent if there are none, or the volume host has not reported yet. */
+        /**
+         * The blocks that it has written to them. Absent if there are none, or the volume host has not
+         * reported yet.
+         */
         BlockBytes: count,
         /** Absent if the account has no limit, or the default that depends on the free space. */
         Limit: count,

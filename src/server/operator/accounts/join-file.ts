@@ -32,7 +32,10 @@ export const joinFileSchema = Type.Object(
 );
 export type JoinFile = Static<typeof joinFileSchema>;
 
-/** Returns the certificates of a PEM text without anything else, such as a private key. Undefined if there is none, or a damaged one. */
+/**
+ * Returns the certificates of a PEM text without anything else, such as a private key. Undefined if there is
+ * none, or a damaged one.
+ */
 export function onlyCertificates(pem: string): string | undefined {
   try {
     return certificatesIn(pem).join('') || undefined;

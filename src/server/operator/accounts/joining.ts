@@ -1,6 +1,6 @@
 /**
- * The server writes the whole join file. Under custodians, the person who delivers it therefore cannot pair the real
- * access keys with an endpoint, a CA or a log key of their own.
+ * The server writes the whole join file. Under custodians, the person who delivers it therefore cannot pair
+ * the real access keys with an endpoint, a CA or a log key of their own.
  */
 
 import { validationError } from '../../../base/errors.ts';
@@ -29,7 +29,10 @@ function requireValid({ Endpoint, CaBundle }: JoinInput): void {
     throw validationError('CaBundle must have certificates in PEM, and nothing else.');
 }
 
-/** Returns what custodians must know about a request's endpoint and CA. Throws ValidationException if one is invalid. */
+/**
+ * Returns what custodians must know about a request's endpoint and CA. Throws ValidationException if one is
+ * invalid.
+ */
 export function joinEffects(input: JoinInput): readonly string[] {
   requireValid(input);
   const { Endpoint, CaBundle = '' } = input;

@@ -10,8 +10,8 @@ export const setStorageLimit = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'SetStorageLimit',
     /**
-     * `Limit` is in bytes. Without it, the default applies, or no limit with `Unlimited`, or the present one with
-     * `KeepLimit`. Without `Hsms`, that limit stays.
+     * `Limit` is in bytes. Without it, the default applies, or no limit with `Unlimited`, or the present one
+     * with `KeepLimit`. Without `Hsms`, that limit stays.
      */
     input: structure(
       {

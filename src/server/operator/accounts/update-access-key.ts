@@ -64,8 +64,8 @@ export const updateAccessKey = (parts: OperatorParts) =>
   });
 
 /**
- * Cancels an announced recipient, to which the account may now be unable to object. The row is written in any case, so
- * that a concurrent announcement conflicts with it.
+ * Cancels an announced recipient, to which the account may now be unable to object. The row is written in any
+ * case, so that a concurrent announcement conflicts with it.
  */
 async function withdrawAnnouncement(
   { rows, clock, clockGuard }: OperatorParts,

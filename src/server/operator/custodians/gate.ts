@@ -53,7 +53,10 @@ interface CoveredOperation extends EnforcingParts {
 const MAX_EVIDENCE_BYTES = 26 * 1024;
 export const signedFile = { type: 'string', max: 64 * 1024 } as const;
 
-/** Returns the row of the rules. Rejects with DomainError if it was removed, or replaced by an earlier version. */
+/**
+ * Returns the row of the rules. Rejects with DomainError if it was removed, or replaced by an earlier
+ * version.
+ */
 export async function loadRules({ rows, sealedRules }: GateParts): Promise<Stored<RulesRecord> | undefined> {
   const sealed = sealedRules();
   const [stored] = await rows.getTogether([[rulesTable, RULES_ROW]]);
@@ -61,7 +64,9 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
   return stored;
 }
 
-/** Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request. */
+/**
+ * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request.
+ */
 export function enforceApproval(
   declared: OperatorOperation,
   { rows, sealedRules, tree }: EnforcingParts,
@@ -81,7 +86,8 @@ export function enforceApproval(
       const { Approval, ...input } = given as JsonObject;
       if (typeof Approval !== 'string')
         return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
-      // Otherwise a forged request could make `lockholm custodians run` call any operation, under a harmless description.
+      // Otherwise a forged request could make `lockholm custodians run` call any operation, under a harmless
+      // description.
       if (!covered) throw refused(`${operation.name} is not run from a request.`);
       return runApproved(covered, input, Approval, call);
     },
@@ -133,7 +139,8 @@ async function runApproved(
   const { statement, signatures, approvers } = approved;
   const approval = { statement, signatures, approvers };
   requireSmall(approval);
-  // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put in force.
+  // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put
+  // in force.
   const rules = (await covered.coverage.newRules?.(input)) ?? assertDefined(stored, 'rules').value.rules;
   if (!covered.coverage.isUnwitnessed) await covered.tree.beforeAction(statement.id, rules);
   const noNewAccount = await copyEventTo(approved.accounts, call, covered.rows);
@@ -154,8 +161,9 @@ async function runApproved(
 }
 
 /**
- * Whether the request was spent on this very call, which needs no approval any more. That is so for a promotion that was
- * interrupted after its commit, and the operator must be able to complete it with the same command.
+ * Whether the request was spent on this very call, which needs no approval any more. That is so for a
+ * promotion that was interrupted after its commit, and the operator must be able to complete it with the same
+ * command.
  */
 async function isRepetition(
   { rows, operation, coverage }: CoveredOperation,
@@ -168,7 +176,9 @@ async function isRepetition(
   return spent?.operation === operation.name && isDeepStrictEqual(spent.input, input);
 }
 
-/** A request must be unspent, signed by the right people for this call, and still a true description of it. */
+/**
+ * A request must be unspent, signed by the right people for this call, and still a true description of it.
+ */
 async function checkRequest(
   covered: CoveredOperation,
   stored: Stored<RulesRecord> | undefined,
@@ -194,7 +204,10 @@ async function checkRequest(
   throw effectsChanged();
 }
 
-/** Signed requests that were refused as outdated. They stay void even if no version shows the change, as with a clock that is set back. */
+/**
+ * Signed requests that were refused as outdated. They stay void even if no version shows the change, as with
+ * a clock that is set back.
+ */
 const voidTable = settingTable.as<{ readonly time: number }>();
 
 /** Rules that were changed and changed back have their former hash, but not their former time. */

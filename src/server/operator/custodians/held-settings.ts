@@ -1,6 +1,6 @@
 /**
- * Gives the settings that await approval a version, which their file lacks. A request is bound to it, and so stays void
- * when the file is changed and then changed back.
+ * Gives the settings that await approval a version, which their file lacks. A request is bound to it, and so
+ * stays void when the file is changed and then changed back.
  */
 
 import { hash } from 'node:crypto';

@@ -5,8 +5,12 @@ import type { GateParts } from './gate.ts';
 export interface CustodianParts extends GateParts {
   /** Whether the data folder was created with `--dev`. */
   readonly isDev: boolean;
-  /** Returns the settings that need approval, as the operator gave them, by their names in the settings file. */
+  /**
+   * Returns the settings that need approval, as the operator gave them, by their names in the settings file.
+   */
   givenSettings(): JsonObject;
-  /** Seals the serial number of the stored rules, and puts their settings in force. Call it after each change. */
+  /**
+   * Seals the serial number of the stored rules, and puts their settings in force. Call it after each change.
+   */
   adoptRules(): Promise<void>;
 }

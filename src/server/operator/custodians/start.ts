@@ -30,9 +30,9 @@ export interface OpenCustodians extends CustodianParts {
 }
 
 /**
- * Replaces the settings that need approval with their approved values. It does not refuse to start, because only a
- * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back. `roots`
- * are the given attestation roots in PEM.
+ * Replaces the settings that need approval with their approved values. It does not refuse to start, because
+ * only a running server can take an approval. Rejects with DomainError if the rules were removed or rolled
+ * back. `roots` are the given attestation roots in PEM.
  */
 export async function openCustodians(
   { live, log }: StartContext,
@@ -65,7 +65,8 @@ export async function openCustodians(
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed have approved no device, no host or address, and the default grace period.
+      // Rules from before these settings existed have approved no device, no host or address, and the default
+      // grace period.
       const settings: JsonObject = {
         devices: [],
         'volume-host': null,
@@ -103,7 +104,8 @@ export async function openCustodians(
   }
 
   await parts.adoptRules();
-  // The approved certificates are not stored. Unless they are the default ones, no root is trusted in their place.
+  // The approved certificates are not stored. Unless they are the default ones, no root is trusted in their
+  // place.
   const fallback = approved?.[ROOTS] === null ? undefined : null;
   return {
     ...parts,

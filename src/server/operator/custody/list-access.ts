@@ -10,7 +10,9 @@ const output = structure({
   Arn: text,
   Access: listOf(
     structure({
-      /** An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account. */
+      /**
+       * An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account.
+       */
       Principal: text,
       /** What it must do first. Empty if it has the permission itself. */
       Through: listOf(text),

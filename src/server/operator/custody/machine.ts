@@ -43,7 +43,10 @@ export async function machineOf(
   };
 }
 
-/** Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put there. */
+/**
+ * Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put
+ * there.
+ */
 const namesInRecoveryFolder = (folder: string): Promise<readonly string[]> =>
   listIfExists(folder).catch(() => ['seal', 'credentials']);
 
@@ -80,7 +83,10 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
   };
 }
 
-/** Returns the steps that remove whatever opens unattended besides the present slots. They show a tenant no path. */
+/**
+ * Returns the steps that remove whatever opens unattended besides the present slots. They show a tenant no
+ * path.
+ */
 function earlierSealSteps(state: SealState, data: string): readonly string[] {
   const removal = (path: string) => {
     if (path === RECOVERY_COPY) return TAKE_RECOVERY_FOLDER;
@@ -108,8 +114,9 @@ async function accessKeysIn(path: string): Promise<readonly string[]> {
 }
 
 /**
- * Returns the records of the backups, and one for the data that `lockholm recover` has replaced, while that exists. Its
- * history may differ from the server's, so it counts as having everything from before the restore.
+ * Returns the records of the backups, and one for the data that `lockholm recover` has replaced, while that
+ * exists. Its history may differ from the server's, so it counts as having everything from before the
+ * restore.
  */
 async function listCopies(rows: Rows, data: string): Promise<readonly BackupRecord[]> {
   const backups = (await listBackups(rows)).map(({ value }) => value);

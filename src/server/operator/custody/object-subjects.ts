@@ -4,7 +4,10 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 
-/** Rejects if the subject names an object, on a server with custodians. Any answer would confirm a guessed name. */
+/**
+ * Rejects if the subject names an object, on a server with custodians. Any answer would confirm a guessed
+ * name.
+ */
 export async function refuseObjectSubject(rows: Rows, subject: unknown): Promise<void> {
   if (typeof subject !== 'string' || subject.startsWith('alias/')) return;
   const [bucket = '', ...key] = normalizeSubject(subject).replace('s3://', '').split('/');

@@ -11,7 +11,10 @@ type CustodyOperation = {
   [Name in keyof SharedApi]: OperatorOperation<Name, CustodyInput<Name>, CustodyOutput<Name>>;
 }[keyof SharedApi];
 
-/** Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
+/**
+ * Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all
+ * accounts.
+ */
 export const custodyOperations = (api: SharedApi, rows: Rows) =>
   Object.values(operations)
     .filter(({ name }) => name in api)

@@ -9,8 +9,11 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 
-/** Stores and journals the declared facts, the host and the user, unless they are the same as last time. Nodes pass
- * the condition under which `facts` are current, and record their hosts elsewhere (server/custody/collect/node-hosts.ts). */
+/**
+ * Stores and journals the declared facts, the host and the user, unless they are the same as last time. Nodes
+ * pass the condition under which `facts` are current, and record their hosts elsewhere
+ * (server/custody/collect/node-hosts.ts).
+ */
 export async function recordDeclarations(
   parts: EventParts & { readonly rows: Rows },
   facts: readonly Declared[],

@@ -82,7 +82,10 @@ type SecretSetting = {
   [Name in OpenSetting]: (typeof settingFiles)[Name] extends FileSecret ? Name : never;
 }[OpenSetting];
 
-/** Whether the server uses a secret. If it does and the setting is empty, the secret is in a variable or a URL. */
+/**
+ * Whether the server uses a secret. If it does and the setting is empty, the secret is in a variable or a
+ * URL.
+ */
 const isUsed: Readonly<Record<SecretSetting, (settings: Settings) => boolean>> = {
   backupCredentials: ({ backup }) => backup?.startsWith('s3://') === true,
   objectsCredentials: ({ objects }) => objects !== null,

@@ -121,8 +121,8 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
 }
 
 /**
- * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while
- * the clock is in doubt, or may have failed after their deletion.
+ * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait
+ * while the clock is in doubt, or may have failed after their deletion.
  */
 async function erasurePending(rows: Rows, now: number): Promise<boolean> {
   const pending = await Promise.all([

@@ -1,6 +1,6 @@
 /**
- * `POST /_lockholm/reset` of a server with `--dev`: deletes everything that clients created, so that each test starts
- * from the same state. HSM clusters are kept, because their processes keep running.
+ * `POST /_lockholm/reset` of a server with `--dev`: deletes everything that clients created, so that each
+ * test starts from the same state. HSM clusters are kept, because their processes keep running.
  */
 
 import { structure } from '../../../base/aws/operator-shapes.ts';

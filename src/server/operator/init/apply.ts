@@ -1,6 +1,7 @@
 /**
- * Brings a server to the state that init files describe: creates what is missing, updates what differs, deletes
- * nothing. Identities come first, because key and bucket policies may refer to identities in other documents.
+ * Brings a server to the state that init files describe: creates what is missing, updates what differs,
+ * deletes nothing. Identities come first, because key and bucket policies may refer to identities in other
+ * documents.
  */
 
 import { hash } from 'node:crypto';
@@ -32,7 +33,9 @@ export interface InitParts extends InitCallsParts {
 }
 
 interface Applying extends InitPart, Pick<InitParts, 'warn'> {
-  /** Whether a server has started with this document before. A refusal is then not a mistake in the document. */
+  /**
+   * Whether a server has started with this document before. A refusal is then not a mistake in the document.
+   */
   readonly wasApplied: boolean;
 }
 
@@ -49,8 +52,8 @@ const TENANT_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Applies the documents. A tenant must not be able to stop the start, so an item that its changes block is skipped with
- * a warning. At any other failure, this rejects with an InitError that names the line.
+ * Applies the documents. A tenant must not be able to stop the start, so an item that its changes block is
+ * skipped with a warning. At any other failure, this rejects with an InitError that names the line.
  */
 export async function applyInit(documents: readonly InitPart[], parts: InitParts): Promise<void> {
   const { history, warn } = parts;

@@ -1,6 +1,6 @@
 /**
- * The program that checks the init files at the path in its argument, for server/supervisor/init-check.ts. If they are
- * wrong, it writes the problems to standard output and ends with status 1.
+ * The program that checks the init files at the path in its argument, for server/supervisor/init-check.ts. If
+ * they are wrong, it writes the problems to standard output and ends with status 1.
  */
 import { messageOf } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';

@@ -1,6 +1,6 @@
 /**
- * Reads init files: YAML, or JSON, with one document for each account. Everything that can be known without a server is
- * checked here, and each problem names its line.
+ * Reads init files: YAML, or JSON, with one document for each account. Everything that can be known without a
+ * server is checked here, and each problem names its line.
  */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';

@@ -23,7 +23,10 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
   exclusively(lock: string, work: () => Promise<void>): Promise<void>;
 }
 
-/** Creates the resources in the init file, if there is one, through the request pipeline. Rejects with InitError. */
+/**
+ * Creates the resources in the init file, if there is one, through the request pipeline. Rejects with
+ * InitError.
+ */
 export async function applyInitFile(front: InitStart): Promise<void> {
   const { init } = front.settings;
   if (init === null) return;

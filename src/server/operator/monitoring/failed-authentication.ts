@@ -10,7 +10,10 @@ const MAX_GROUPS = 32;
 /** This many failures in one period are a problem, which lasts long enough for every scrape to see it. */
 const BURST = 50;
 const BURST_MS = 5 * PERIOD_MS;
-/** Bursts within an hour of each other form a series. Once it outlasts one burst, the problem lasts until its alert fires. */
+/**
+ * Bursts within an hour of each other form a series. Once it outlasts one burst, the problem lasts until its
+ * alert fires.
+ */
 const SERIES_GAP_MS = 60 * PERIOD_MS;
 const SERIES_MS = 15 * PERIOD_MS;
 /** Only a well-formed id is recorded, because users sometimes configure their secret in its place. */

@@ -13,7 +13,9 @@ export interface Problem extends ProblemText {
 
 type Watched = Pick<Subsystem, 'problems'>;
 
-/** Reading rows may wait for an engine. A scrape must not time out then, or it could not report that engine. */
+/**
+ * Reading rows may wait for an engine. A scrape must not time out then, or it could not report that engine.
+ */
 const READ_MS = 3_000;
 
 /** The monitor's own problem. */
@@ -32,7 +34,10 @@ const ownProblems: Problems<Monitor, undefined> = {
   },
 };
 
-/** Returns every kind of problem of the subsystems, the most urgent first. Throws if two kinds have the same name. */
+/**
+ * Returns every kind of problem of the subsystems, the most urgent first. Throws if two kinds have the same
+ * name.
+ */
 export function listProblems(subsystems: readonly Watched[]) {
   const declared: readonly Problems[] = [
     ...subsystems.flatMap(({ problems }) => (problems === 'none' ? [] : [problems])),
@@ -80,7 +85,10 @@ export class Monitor {
     return this.#states.get(problems) as State | undefined;
   }
 
-  /** Reads the state and returns all problems. Concurrent calls share one read, and a failed read is itself a problem. */
+  /**
+   * Reads the state and returns all problems. Concurrent calls share one read, and a failed read is itself a
+   * problem.
+   */
   async inspect(): Promise<readonly Problem[]> {
     this.#reading ??= new Promise((done) => void this.#refresh(done));
     await this.#reading;

@@ -2,7 +2,9 @@ import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { eraseAndRecord } from '../../custody/records/erasures.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
-/** Erases the rows of deleted and replaced objects, which have their wrapped keys, from the database's files. */
+/**
+ * Erases the rows of deleted and replaced objects, which have their wrapped keys, from the database's files.
+ */
 export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof eraseAndRecord>) =>
   operatorOperation({
     name: 'EraseStorage',

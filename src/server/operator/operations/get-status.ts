@@ -67,7 +67,9 @@ const output = structure(
     ObjectBucket: text,
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
-    /** `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear. */
+    /**
+     * `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear.
+     */
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     SealState: sealShape,
     Sealed: flag,
@@ -105,7 +107,10 @@ const output = structure(
       ['Failing', 'Message', 'LockDelayHours'],
     ),
     Facts: listOf(fact),
-    /** `lockholm doctor` checks these values, which are in force. `Dev` is set if the data was created with `--dev`. */
+    /**
+     * `lockholm doctor` checks these values, which are in force. `Dev` is set if the data was created with
+     * `--dev`.
+     */
     Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
     ...hsmStatusMembers,
   },

@@ -2,14 +2,20 @@ import { listOf, structure, text, type ValueOf } from '../../../base/aws/operato
 import { ServiceError } from '../../../base/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
-/** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
+/**
+ * The changed settings, named as in the settings file, or the reason why the reload was refused without
+ * effect.
+ */
 export type ReloadOutcome =
   | { readonly changed: readonly string[]; readonly needRestart: readonly string[]; readonly file?: string }
   | { readonly problem: string };
 
 export type ReloadedSettings = ValueOf<typeof output>;
 
-/** `SettingsFile` is empty if the server has none. It then reads a lockholm.yaml that appears in `WorkingFolder`. */
+/**
+ * `SettingsFile` is empty if the server has none. It then reads a lockholm.yaml that appears in
+ * `WorkingFolder`.
+ */
 const output = structure({
   Changed: listOf(text),
   NeedRestart: listOf(text),

@@ -1,6 +1,6 @@
 /**
- * A certificate authority in this data folder (`--tls auto`), for clients that need no public one. Its keys protect
- * connections, and no stored data. The server's own key is created at each start, and only in memory.
+ * A certificate authority in this data folder (`--tls auto`), for clients that need no public one. Its keys
+ * protect connections, and no stored data. The server's own key is created at each start, and only in memory.
  */
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, hash, type KeyObject } from 'node:crypto';
@@ -43,7 +43,10 @@ export interface LocalAuthority {
   issue(names: readonly string[]): TlsCertificate;
 }
 
-/** Loads the data folder's certificate authority. It is created if its key or certificate is missing, and renewed if it is due. */
+/**
+ * Loads the data folder's certificate authority. It is created if its key or certificate is missing, and
+ * renewed if it is due.
+ */
 export async function openLocalAuthority(data: string): Promise<LocalAuthority> {
   const key = (await readAuthority(data))?.key ?? (await writeAuthority(data, newKey()));
   await renewLocalAuthority(data);
@@ -52,7 +55,10 @@ export async function openLocalAuthority(data: string): Promise<LocalAuthority> 
   };
 }
 
-/** Renews the certificate if it expires soon, and returns whether it did. The key stays, so clients work with either one. */
+/**
+ * Renews the certificate if it expires soon, and returns whether it did. The key stays, so clients work with
+ * either one.
+ */
 export async function renewLocalAuthority(data: string): Promise<boolean> {
   const found = await readAuthority(data);
   if (found === undefined || new Validity(found.pem, 'authorities').warning(Date.now()) === undefined)

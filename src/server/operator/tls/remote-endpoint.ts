@@ -7,8 +7,9 @@ import type { Settings } from '../../settings/settings.ts';
 import { authorityPath } from './authority-files.ts';
 
 /**
- * Returns the URL for clients on other machines, which is `given` if that is set, and the private CA that they must trust
- * there, if the server has it. `local` is the URL for this machine, and `chain` has the server's certificates in PEM.
+ * Returns the URL for clients on other machines, which is `given` if that is set, and the private CA that
+ * they must trust there, if the server has it. `local` is the URL for this machine, and `chain` has the
+ * server's certificates in PEM.
  */
 export async function remoteEndpoint(
   { listen, tlsCert, data }: Pick<Settings, 'listen' | 'tlsCert' | 'data'>,

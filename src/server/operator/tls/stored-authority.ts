@@ -1,4 +1,6 @@
-/** Keeps a copy of the local certificate authority in a row, so that clients still trust a restored server. */
+/**
+ * Keeps a copy of the local certificate authority in a row, so that clients still trust a restored server.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
@@ -20,7 +22,10 @@ interface AuthorityRow {
 const authorityTable = settingTable.as<AuthorityRow>();
 const ROW_ID = 'tls-authority';
 
-/** The row MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC is never stored. */
+/**
+ * The row MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC is never
+ * stored.
+ */
 async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promise<Uint8Array> {
   const [mac] = await authenticator.authenticate([
     { table: 'tls-wrapping-key', id: salt, version: 1, content: Buffer.alloc(0) },
@@ -28,7 +33,10 @@ async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promi
   return assertDefined(mac, 'MAC').subarray(1);
 }
 
-/** Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is fixed. */
+/**
+ * Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is
+ * fixed.
+ */
 export async function storeAuthority(
   data: string,
   rows: Rows,

@@ -42,7 +42,9 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
 export const serverFiles = (flag: string, cert: string, key: string): TrustSource<TlsCertificate> =>
   certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
 
-/** Throws if clients would refuse a certificate that the settings name, or if its key is not the right one. */
+/**
+ * Throws if clients would refuse a certificate that the settings name, or if its key is not the right one.
+ */
 export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
   const sources = [
     ...(tlsCert && tlsKey ? [serverFiles('--tls', tlsCert, tlsKey)] : []),

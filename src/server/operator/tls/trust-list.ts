@@ -1,7 +1,8 @@
 /**
- * The only list of a server's trust material (docs/reference/server-files.md, "Certificates"). `status`, the metrics and the
- * alerts derive from it. The clients of the database and of buckets also run in other processes, so each has a
- * `TrustMaterial` of its own on the same files. The certificates of HSM clusters belong to tenants, and are not listed.
+ * The only list of a server's trust material (docs/reference/server-files.md, "Certificates"). `status`, the
+ * metrics and the alerts derive from it. The clients of the database and of buckets also run in other
+ * processes, so each has a `TrustMaterial` of its own on the same files. The certificates of HSM clusters
+ * belong to tenants, and are not listed.
  */
 
 import {
@@ -70,7 +71,10 @@ export interface TrustList {
   close(): void;
 }
 
-/** Starts following all trust material. A source that cannot be read has a `rejection`, and fails its first user. */
+/**
+ * Starts following all trust material. A source that cannot be read has a `rejection`, and fails its first
+ * user.
+ */
 export async function openTrustList(parts: TrustParts): Promise<TrustList> {
   const sources = await sourcesOf(parts);
   const all = new Map<TrustUse, TrustMaterial<unknown>>();

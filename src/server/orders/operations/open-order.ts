@@ -47,7 +47,10 @@ const input = structure(
 const MAX_SCOPE_BYTES = 4096;
 const ITEMS_PER_COMMIT = 200;
 
-/** Records an order and fixes its list of items. Nothing about that list is returned or journalled before approval. */
+/**
+ * Records an order and fixes its list of items. Nothing about that list is returned or journalled before
+ * approval.
+ */
 export const openOrder = (parts: OrderParts) =>
   operatorOperation({
     name: 'OpenOrder',

@@ -50,7 +50,9 @@ async function requireOpen({ rows, clock }: OrderParts, id: string) {
   return stored;
 }
 
-/** Approvers compare these hashes with the ciphertexts that were served. They are the last items of the list. */
+/**
+ * Approvers compare these hashes with the ciphertexts that were served. They are the last items of the list.
+ */
 async function ciphertextEffects({ rows }: OrderParts, { terms, list }: Order): Promise<readonly string[]> {
   if (terms.ciphertexts === 0) return [];
   const after = itemRowId(terms.id, list.content + list.statements - terms.ciphertexts);
@@ -62,7 +64,10 @@ async function ciphertextEffects({ rows }: OrderParts, { terms, list }: Order): 
   });
 }
 
-/** One operator can draft a request. So it has no count or hash of the list, which would confirm guessed names. */
+/**
+ * One operator can draft a request. So it has no count or hash of the list, which would confirm guessed
+ * names.
+ */
 const effectsOf = (
   { terms, opened, noticeDue }: Order,
   ciphertexts: readonly string[],

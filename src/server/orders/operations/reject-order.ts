@@ -6,7 +6,10 @@ import { orderId } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 import { orderTable, requireOrder, scheduleJob } from '../records.ts';
 
-/** Records why an order is not followed. It also stops a production, but never the notice of an approved order. */
+/**
+ * Records why an order is not followed. It also stops a production, but never the notice of an approved
+ * order.
+ */
 export const rejectOrder = ({ rows }: OrderParts) =>
   operatorOperation({
     name: 'RejectOrder',

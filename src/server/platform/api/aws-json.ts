@@ -13,7 +13,9 @@ import { bindOperations } from './services.ts';
 
 const CONTENT_TYPES = 'application/x-amz-json-';
 const CONTENT_TYPE = 'application/x-amz-json-1.1';
-/** AWS's front end generates these two errors, and capitalises `Message` in them. SDKs accept both spellings. */
+/**
+ * AWS's front end generates these two errors, and capitalises `Message` in them. SDKs accept both spellings.
+ */
 const capitalised: readonly string[] = ['AccessDeniedException', 'SerializationException'];
 /** Returns the name of an error's message member. The CloudHSM v2 service model also capitalises it. */
 export const messageMember = (code: string): 'Message' | 'message' =>
@@ -30,7 +32,8 @@ export class AwsJson implements Protocol {
     for (const [prefix, service] of services) {
       for (const bound of bindOperations(service)) {
         const route = jsonRoute(bound, CONTENT_TYPE, maxValues);
-        // botocore sends CloudTrail's prefix with its namespace, and the SDKs that Smithy generates send it without.
+        // botocore sends CloudTrail's prefix with its namespace, and the SDKs that Smithy generates send it
+        // without.
         for (const form of [prefix, prefix.split('.').at(-1)])
           this.#routes.set(`${form}.${bound.operation.name}`, route);
       }

@@ -1,6 +1,7 @@
 /**
- * Bounds the memory of calls in progress, which may be waiting for their turn, and of large answers that their clients
- * have not read yet. The limit of connections does not bound the former, because a call outlives its connection.
+ * Bounds the memory of calls in progress, which may be waiting for their turn, and of large answers that
+ * their clients have not read yet. The limit of connections does not bound the former, because a call
+ * outlives its connection.
  */
 import { ServiceError } from '../../../base/errors.ts';
 import { MIB } from '../../../base/lru-cache.ts';
@@ -12,7 +13,10 @@ import type { AnsweredRequest, Reply } from './protocol.ts';
 const BUDGET_BYTES = 128 * MIB;
 /** The estimated memory of a call without its body. */
 const CALL_BYTES = 8 * 1024;
-/** Smaller answers are not counted, so a party with unread ones can still call Encrypt. A connection holds only one. */
+/**
+ * Smaller answers are not counted, so a party with unread ones can still call Encrypt. A connection holds
+ * only one.
+ */
 const LARGE_BYTES = 64 * 1024;
 
 const throttled = (what: string) =>
@@ -33,7 +37,10 @@ export class CallMemory {
     return this.#calls.hold(party, CALL_BYTES + bodyBytes);
   }
 
-  /** Returns the reply with its text built and, if it is large, with `release`. It throws only if it `mayRefuse`. */
+  /**
+   * Returns the reply with its text built and, if it is large, with `release`. It throws only if it
+   * `mayRefuse`.
+   */
   holdReply(reply: Reply, request: AnsweredRequest, mayRefuse: boolean): Reply {
     const body = typeof reply.body === 'string' ? reply.body : reply.body(request);
     const bytes = body.length + (reply.stream?.heldBytes ?? 0);

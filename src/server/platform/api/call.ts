@@ -48,7 +48,9 @@ const emptyRecord = (): CallRecord => ({
 const budgetOf = ({ type }: Caller): StepBudget =>
   new StepBudget(type === 'Anonymous' || type === 'WebIdentityUser' ? 'unsigned' : 'signed');
 
-/** An operation's view of its call. It allows one commit, and only after a streamed body has been verified. */
+/**
+ * An operation's view of its call. It allows one commit, and only after a streamed body has been verified.
+ */
 export class PipelineCall implements Call<RowsChange> {
   readonly bound: BoundOperation;
   readonly requestId: string;
@@ -76,7 +78,9 @@ export class PipelineCall implements Call<RowsChange> {
   /** The success event, once it is committed with the call's change. */
   committed: CommitEvent | undefined;
   change: RowsChange | undefined;
-  /** Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused. */
+  /**
+   * Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused.
+   */
   commitBegun = false;
   /** The rows that are locked for this call until it ends; set once it commits a change. */
   held: HeldRows | undefined;
@@ -128,7 +132,8 @@ export class PipelineCall implements Call<RowsChange> {
       this.committed = await this.#commit(this, change);
       this.change = change;
     } catch (error) {
-      // After a conflict nothing took effect. An operation that cannot run again may read the rows and commit again.
+      // After a conflict nothing took effect. An operation that cannot run again may read the rows and commit
+      // again.
       if (isConflict(error)) this.commitBegun = false;
       throw error;
     }

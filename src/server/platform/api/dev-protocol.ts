@@ -57,8 +57,8 @@ export class DevProtocol implements Protocol {
 }
 
 /**
- * Answers LocalStack's health check, on which existing Compose files wait. Returns undefined for other paths. `unready`
- * returns a reason if the server is not ready.
+ * Answers LocalStack's health check, on which existing Compose files wait. Returns undefined for other paths.
+ * `unready` returns a reason if the server is not ready.
  */
 export function answerLocalStackHealth(
   head: HttpHead,

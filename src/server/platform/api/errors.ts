@@ -1,5 +1,6 @@
 /**
- * Converts what an operation throws to the error that the client sees. Details of internal errors stay in its `cause`.
+ * Converts what an operation throws to the error that the client sees. Details of internal errors stay in its
+ * `cause`.
  */
 
 import type { FaultNames } from '../../../base/aws/call.ts';
@@ -23,7 +24,9 @@ export const commonFaults: FaultNames = {
 /** Errors of the engine after which a retry may succeed. */
 const transientCodes: readonly string[] = ['unavailable', 'sealed'];
 
-/** Returns a ServiceError unchanged. A conflict becomes throttling, and anything else a generic server fault. */
+/**
+ * Returns a ServiceError unchanged. A conflict becomes throttling, and anything else a generic server fault.
+ */
 export function toServiceError(error: unknown, names: FaultNames): ServiceError {
   if (error instanceof ServiceError) return error;
   if (error instanceof QuotaError) return new ServiceError(names.quota, error.message, 'client', error);
@@ -54,7 +57,9 @@ const statuses: ReadonlyMap<string, number> = new Map([
   ['ServiceUnavailable', 503],
 ]);
 
-/** Returns the HTTP status for the JSON protocols. Every client fault is 400, except for an oversized body. */
+/**
+ * Returns the HTTP status for the JSON protocols. Every client fault is 400, except for an oversized body.
+ */
 export const statusOf = (error: ServiceError): number =>
   statuses.get(error.code) ?? (error.fault === 'client' ? 400 : 500);
 
@@ -84,7 +89,9 @@ export const tooManyEvents = (admission: Admission): ServiceError =>
 export const bodyTooLarge = (): ServiceError =>
   new ServiceError('RequestEntityTooLargeException', 'The request body is larger than any valid request.');
 
-/** Returns the error for an operation that no service has. `name` comes from the client, so it is shortened. */
+/**
+ * Returns the error for an operation that no service has. `name` comes from the client, so it is shortened.
+ */
 export const unknownOperation = (name = ''): ServiceError =>
   new ServiceError(
     'UnknownOperationException',

@@ -41,7 +41,10 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
   return { ...facts, errorCode: code, ...(wireMessage === undefined ? {} : { errorMessage: wireMessage }) };
 }
 
-/** Returns the other accounts that get a copy of the event. An operator's change is logged in each affected account. */
+/**
+ * Returns the other accounts that get a copy of the event. An operator's change is logged in each affected
+ * account.
+ */
 function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError): readonly string[] {
   if (bound.service.name !== OPERATOR_SERVICE) return record.owners;
   if (error !== undefined || bound.operation.readOnly) return [];

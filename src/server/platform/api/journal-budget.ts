@@ -1,4 +1,7 @@
-/** Keeps one account, or strangers, from filling the disk with events: docs/internals/decisions/ledger.md#the-budget-of-events. */
+/**
+ * Keeps one account, or strangers, from filling the disk with events:
+ * docs/internals/decisions/ledger.md#the-budget-of-events.
+ */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
 import { type Clock, DAY_MS } from '../../../base/clock.ts';
@@ -38,7 +41,10 @@ interface Usage {
   warnedAt: number;
 }
 
-/** Limits the event bytes of refused calls, anonymous calls and heavy accounts. Each node counts for its own disk. */
+/**
+ * Limits the event bytes of refused calls, anonymous calls and heavy accounts. Each node counts for its own
+ * disk.
+ */
 export class JournalBudget {
   readonly #parts: JournalBudgetParts;
   readonly #usage = new LruCache<Usage>({ bytes: 8 * MIB, sizeOf: smallValue });

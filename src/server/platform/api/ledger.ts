@@ -1,11 +1,13 @@
 /**
- * Refuses what would take an account over its limits, or into the disk's reserve: docs/internals/decisions/ledger.md.
+ * Refuses what would take an account over its limits, or into the disk's reserve:
+ * docs/internals/decisions/ledger.md.
  *
- * The store keeps the true sums. Reading them for every commit would be slow, so each account has a tally in memory: the
- * sums as last read, plus the growth that this node has admitted since. Deletions are not subtracted, so the tally
- * errs upwards, and a change that fits it is admitted at once. Before a refusal, the account's commits in progress
- * finish and the sums are read again. One server therefore applies a limit exactly. Nodes learn of each other's commits
- * only by reading, which they do once a second while the account grows.
+ * The store keeps the true sums. Reading them for every commit would be slow, so each account has a tally in
+ * memory: the sums as last read, plus the growth that this node has admitted since. Deletions are not
+ * subtracted, so the tally errs upwards, and a change that fits it is admitted at once. Before a refusal, the
+ * account's commits in progress finish and the sums are read again. One server therefore applies a limit
+ * exactly. Nodes learn of each other's commits only by reading, which they do once a second while the account
+ * grows.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,9 +34,14 @@ export interface LedgerParts {
   readonly ownerOf: (bucket: string) => MaybePromise<string | undefined>;
 }
 
-/** The space that one upload holds. It grows as the body arrives, so a stalled client holds only what it has sent. */
+/**
+ * The space that one upload holds. It grows as the body arrives, so a stalled client holds only what it has
+ * sent.
+ */
 export interface Reservation extends Disposable {
-  /** Adds bytes that have arrived. The caller MUST await a returned promise, which rejects if they do not fit. */
+  /**
+   * Adds bytes that have arrived. The caller MUST await a returned promise, which rejects if they do not fit.
+   */
   grow(bytes: number): Promise<void> | undefined;
 }
 
@@ -48,11 +55,17 @@ interface WrittenBlocks {
 /** The sums are read again in the background at this age, and are no longer used at the second. */
 const REFRESH_MS = 1000;
 const EXPIRY_MS = 10_000;
-/** Two readings for one account are this many times their duration apart, so that refused calls cannot occupy the store. */
+/**
+ * Two readings for one account are this many times their duration apart, so that refused calls cannot occupy
+ * the store.
+ */
 const PAUSE_FACTOR = 4;
 const MAX_PAUSE_MS = 1000;
 const OVERDRAFT = { burst: MIB, perSecond: (MIB * 1000) / DAY_MS };
-/** The database logs every row that it writes, so a larger change needs room even if it replaces as much as it adds. */
+/**
+ * The database logs every row that it writes, so a larger change needs room even if it replaces as much as it
+ * adds.
+ */
 const LARGE_CHANGE = MIB;
 
 class Tally {
@@ -90,8 +103,8 @@ export class Ledger {
   }
 
   /**
-   * Commits a change that a tenant has asked for, and charges the owners of its rows, who need not be the caller.
-   * Rejects with QuotaError, and then nothing was written.
+   * Commits a change that a tenant has asked for, and charges the owners of its rows, who need not be the
+   * caller. Rejects with QuotaError, and then nothing was written.
    */
   async commit(change: RowsChange, atLimit: AtLimit): Promise<void> {
     const { rows } = this.#parts;
@@ -120,8 +133,8 @@ export class Ledger {
   }
 
   /**
-   * Returns an empty reservation, whose bytes count as stored until it is disposed of. Dispose of it just before the
-   * commit that charges them. Rejects with QuotaError if the declared `length` does not fit now.
+   * Returns an empty reservation, whose bytes count as stored until it is disposed of. Dispose of it just
+   * before the commit that charges them. Rejects with QuotaError if the declared `length` does not fit now.
    */
   async reserve(account: string, length: number): Promise<Reservation> {
     const tally = this.#tallyOf(account);
@@ -151,19 +164,26 @@ export class Ledger {
     return { used: { ...tally.used }, limits: limitsOf(standing) };
   }
 
-  /** Returns the bytes that rows and content take of an account's default share, or undefined if that does not apply. */
+  /**
+   * Returns the bytes that rows and content take of an account's default share, or undefined if that does not
+   * apply.
+   */
   async heldOfShare(account: string): Promise<number | undefined> {
     const standing = await this.#recentStanding(account);
     // The sums have no MAC, and can be negative after an edit from outside.
     return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
   }
 
-  /** Returns an account's storage limit, and whether it is reached. It is for files that grow without a commit. */
+  /**
+   * Returns an account's storage limit, and whether it is reached. It is for files that grow without a
+   * commit.
+   */
   async storageLimit(
     account: string,
   ): Promise<{ readonly bytes: Limits['bytes']; readonly isReached: boolean }> {
     const standing = await this.#recentStanding(account);
-    // As for rows, blocks do not count: others could otherwise ration the HSMs of an account with large volumes.
+    // As for rows, blocks do not count: others could otherwise ration the HSMs of an account with large
+    // volumes.
     const isReached = refusalOf(standing, { ...noAmounts(), rowBytes: 1 }, 0)?.[0] === 'limit';
     return { bytes: limitsOf(standing).bytes, isReached };
   }
@@ -194,7 +214,8 @@ export class Ledger {
       this.#refreshIfDue(tally);
       return true;
     };
-    // A commit that begins during a reading can be counted twice, so none may overtake a call that could be refused.
+    // A commit that begins during a reading can be counted twice, so none may overtake a call that could be
+    // refused.
     if (tally.waiting === 0 && fitsTally()) return take();
     const isOwnCall = currentParty() === tally.account;
     const decide = async () => {

@@ -49,8 +49,9 @@ export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing
 const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
 
 /**
- * Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. The
- * message gives the usage only if `isOwnCall`, because other accounts and anonymous clients can write to a bucket too.
+ * Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows
+ * need. The message gives the usage only if `isOwnCall`, because other accounts and anonymous clients can
+ * write to a bucket too.
  */
 export function refusalOf(
   standing: Standing,
@@ -81,7 +82,8 @@ export function refusalOf(
   // The share shrinks as others fill the disk. The owner of large volumes must then still get keys and users.
   const held = heldWithoutBlocks(standing) + (content > 0 ? standing.blockBytes : 0);
   const more = growth.rowBytes + content;
-  // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives it.
+  // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives
+  // it.
   if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
     return [
       'limit',
@@ -90,7 +92,9 @@ export function refusalOf(
   return undefined;
 }
 
-/** These operations remove something. The few bytes that they may add are bounded by what there is to remove. */
+/**
+ * These operations remove something. The few bytes that they may add are bounded by what there is to remove.
+ */
 const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
 
 /** Returns how a call is treated if it adds to an account that is at a limit. */

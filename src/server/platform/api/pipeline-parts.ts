@@ -30,7 +30,9 @@ export interface PipelineParts {
   readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
-  /** Holds back a successful response until what it depends on is backed up. If it rejects, the call fails. */
+  /**
+   * Holds back a successful response until what it depends on is backed up. If it rejects, the call fails.
+   */
   readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
 }
 
@@ -44,11 +46,16 @@ export interface InternalRequest {
   /** These two are seen by the journal and by policies. They default to the name of the calling service. */
   readonly sourceIp?: string;
   readonly userAgent?: string;
-  /** Set it if the call only relays a client's request. By default, policies that require TLS allow the call. */
+  /**
+   * Set it if the call only relays a client's request. By default, policies that require TLS allow the call.
+   */
   readonly tlsVersion?: string | undefined;
   /** See `Call.chosenId`. */
   readonly chosenId?: string;
 }
 
-/** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
+/**
+ * Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT
+ * throw.
+ */
 export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;

@@ -34,7 +34,10 @@ import { ThrottledCalls } from './throttled-calls.ts';
 
 export type { CallObserver, InternalRequest, PipelineParts, Request };
 
-/** The maximum number of changes that a party queues for one row, which is a few seconds of work for the store. */
+/**
+ * The maximum number of changes that a party queues for one row, which is a few seconds of work for the
+ * store.
+ */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
 const UNWRITABLE = 'the audit log cannot be written';
@@ -48,7 +51,10 @@ interface Arrival {
 /** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
 class Waited extends Error {}
 
-/** Runs external and internal calls. A call's result is returned only once its event is durable in the journal. */
+/**
+ * Runs external and internal calls. A call's result is returned only once its event is durable in the
+ * journal.
+ */
 export class Pipeline {
   /** Counts the requests that were refused before authentication, by error code. */
   readonly refused = new Counters();
@@ -86,12 +92,17 @@ export class Pipeline {
     return this.#parts.catchUp?.();
   }
 
-  /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
+  /**
+   * Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once.
+   */
   serve(request: Request, authenticated: (account: string) => void, answer: (reply: Reply) => void): void {
     this.#turn.add({ request, authenticated, answer });
   }
 
-  /** Runs an internal call, which skips only authentication, and returns its raw output. Rejects with ServiceError. */
+  /**
+   * Runs an internal call, which skips only authentication, and returns its raw output. Rejects with
+   * ServiceError.
+   */
   invoke({ input, ...request }: InternalRequest): Promise<unknown> {
     const { bound, caller } = request;
     // CloudTrail shows the calling service instead of an address and a user agent.
@@ -153,9 +164,9 @@ export class Pipeline {
   }
 
   /**
-   * The steps of every call whose caller is known, in order: decode, validate, resolve, authorise, run, encode,
-   * journal. Rejects with ServiceError alone, once the failure is journalled. Each `await` lets the other calls of the
-   * same turn reach the same step, so that its code stays in the processor's caches.
+   * The steps of every call whose caller is known, in order: decode, validate, resolve, authorise, run,
+   * encode, journal. Rejects with ServiceError alone, once the failure is journalled. Each `await` lets the
+   * other calls of the same turn reach the same step, so that its code stays in the processor's caches.
    */
   async #perform<Answer>(call: PipelineCall, source: Source<Answer>): Promise<Answer> {
     let answer: Answer | undefined;
@@ -189,8 +200,8 @@ export class Pipeline {
   }
 
   /**
-   * A client decides how long a streamed listing lasts, so each page passes the checks of a new request. Only the age of
-   * the signature is not checked again: that limits replays, and a later page is not one.
+   * A client decides how long a streamed listing lasts, so each page passes the checks of a new request. Only
+   * the age of the signature is not checked again: that limits replays, and a later page is not one.
    */
   async #nextPage(request: Request, { signature }: Authenticated, input: Fields): Promise<unknown> {
     await this.catchUp();
@@ -215,8 +226,8 @@ export class Pipeline {
   }
 
   /**
-   * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are made from
-   * memory, and then there is no promise to wait for.
+   * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are
+   * made from memory, and then there is no promise to wait for.
    */
   #authorise(call: PipelineCall, targets: readonly Target[], from = 0): Promise<void> | undefined {
     if (targets.length === 0) throw new TypeError(`${call.operation} names nothing to authorise`);
@@ -228,7 +239,10 @@ export class Pipeline {
     return undefined;
   }
 
-  /** Returns whether the journal has space for the call's event. A call that has begun to run always gets its event. */
+  /**
+   * Returns whether the journal has space for the call's event. A call that has begun to run always gets its
+   * event.
+   */
   #admit(call: PipelineCall, admission: Admission): boolean {
     if (call.admission === 'authorised') return true;
     const isAdmitted = this.#parts.budget?.admit(call, admission) !== false;
@@ -352,7 +366,10 @@ function authenticate(
   return authenticator.authenticate(head, route.bound.service.name, payloadHash, signedAt);
 }
 
-/** Records the other accounts that own the call's targets. Each gets a copy of the event (server/platform/audit/event.ts). */
+/**
+ * Records the other accounts that own the call's targets. Each gets a copy of the event
+ * (server/platform/audit/event.ts).
+ */
 function recordOwners({ account, record: { owners } }: PipelineCall, targets: readonly Target[]): void {
   for (const { account: owner } of targets)
     if (owner !== account && !owners.includes(owner)) owners.push(owner);

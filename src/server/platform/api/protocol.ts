@@ -1,6 +1,6 @@
 /**
- * The interface of a protocol. It finds the operation of a request, decodes the input and encodes the answer. All other
- * steps are the same for every protocol (pipeline.ts).
+ * The interface of a protocol. It finds the operation of a request, decodes the input and encodes the answer.
+ * All other steps are the same for every protocol (pipeline.ts).
  */
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
@@ -28,7 +28,9 @@ export interface Reply {
   readonly requestIdHeaders?: readonly string[];
   /** If set, it is sent instead of `body`. */
   readonly stream?: ReplyStream;
-  /** MUST be called once, when the reply is sent or dropped. Until then its memory counts against the caller. */
+  /**
+   * MUST be called once, when the reply is sent or dropped. Until then its memory counts against the caller.
+   */
   readonly release?: () => void;
 }
 
@@ -48,7 +50,10 @@ export interface ReplyStream {
 export interface Listing {
   readonly requestId: string;
   readonly input: Fields;
-  /** Authenticates, authorises and runs the request again, in the same event. It MUST only be used while the reply is sent. */
+  /**
+   * Authenticates, authorises and runs the request again, in the same event. It MUST only be used while the
+   * reply is sent.
+   */
   nextPage(input: Fields): Promise<unknown>;
 }
 
@@ -62,8 +67,9 @@ interface RouteTo {
   /** Replaces `encode` if the reply may be a stream of pages. */
   readonly encodeListing?: (firstPage: unknown, listing: Listing) => Reply;
   /**
-   * If the operation takes long, this start of the response is sent early, followed by white space until the operation
-   * ends. The rest of the response follows, even if it is an error. Returns undefined while the headers are unknown.
+   * If the operation takes long, this start of the response is sent early, followed by white space until the
+   * operation ends. The rest of the response follows, even if it is an error. Returns undefined while the
+   * headers are unknown.
    */
   readonly opening?: () => (Reply & { readonly body: string }) | undefined;
 }
@@ -74,10 +80,15 @@ export interface BufferedRoute extends RouteTo {
   /** Returns the payload hash that was signed. Default: the SHA-256 of the body. */
   payloadHash?(head: HttpHead, body: Buffer): string;
 }
-/** The signature covers what `x-amz-content-sha256` declares; the body is checked as the operation reads it. */
+/**
+ * The signature covers what `x-amz-content-sha256` declares; the body is checked as the operation reads it.
+ */
 export interface StreamedRoute extends RouteTo {
   readonly streamed: true;
-  /** Wraps the body for verification. Throws ServiceError if the headers describe an invalid or unsupported body. */
+  /**
+   * Wraps the body for verification. Throws ServiceError if the headers describe an invalid or unsupported
+   * body.
+   */
   body(head: HttpHead, source: AsyncIterable<Buffer>): RequestBody;
   decode(head: HttpHead, body: RequestBody): Fields | Promise<Fields>;
 }
@@ -91,14 +102,16 @@ export interface NamedInBody {
   find(body: Buffer): BufferedRoute | ServiceError;
 }
 
-/** Resolves a route once its body has been read. Returns a ServiceError if the body names no usable operation. */
+/**
+ * Resolves a route once its body has been read. Returns a ServiceError if the body names no usable operation.
+ */
 export const routeTo = (route: BufferedRoute | NamedInBody, body: Buffer): BufferedRoute | ServiceError =>
   'find' in route ? route.find(body) : route;
 
 export interface CorsHandler {
   /**
-   * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with ServiceError if
-   * the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
+   * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with
+   * ServiceError if the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
    */
   preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined;
   /** Resolves with the CORS response headers, as alternating names and values. */
@@ -107,7 +120,10 @@ export interface CorsHandler {
 
 export interface Protocol {
   readonly authenticator: Authenticator;
-  /** Returns undefined if the request belongs to another protocol, and a ServiceError if its operation is unknown. */
+  /**
+   * Returns undefined if the request belongs to another protocol, and a ServiceError if its operation is
+   * unknown.
+   */
   route(head: HttpHead): Route | NamedInBody | ServiceError | undefined;
   errorReply(error: ServiceError): Reply;
   /** Absent if the protocol allows no cross-origin requests. */

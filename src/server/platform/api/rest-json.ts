@@ -1,4 +1,7 @@
-/** Smithy's restJson1. Method and path name the operation, and members travel in the path, query, headers or body. */
+/**
+ * Smithy's restJson1. Method and path name the operation, and members travel in the path, query, headers or
+ * body.
+ */
 
 import { hash } from 'node:crypto';
 import type { Service } from '../../../base/aws/call.ts';
@@ -54,7 +57,9 @@ const statuses: ReadonlyMap<string, number> = new Map([
   ['ConflictException', 409],
 ]);
 
-/** Serves the requests that are signed for one service. Their paths alone could also be those of S3 objects. */
+/**
+ * Serves the requests that are signed for one service. Their paths alone could also be those of S3 objects.
+ */
 export function restJson(service: Service, authenticator: Authenticator, options: RestJsonOptions): Protocol {
   const routes = bindOperations(service).map((bound) => {
     const binding = assertDefined(options.http[bound.operation.name], 'HTTP binding');

@@ -1,6 +1,6 @@
 /**
- * Locks rows within this process. Changes of a row wait for each other, so that a change which had a conflict runs again
- * alone. Parties take turns at a row. Conflicts with other nodes are found at the commit.
+ * Locks rows within this process. Changes of a row wait for each other, so that a change which had a conflict
+ * runs again alone. Parties take turns at a row. Conflicts with other nodes are found at the commit.
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
@@ -23,8 +23,9 @@ export class RowQueues {
   }
 
   /**
-   * Locks the rows of a change and adds them to `held`. Resolves with true if it had to wait, in which case earlier
-   * reads may be stale. Rejects with ThrottlingException if a queue is full; some rows may then remain locked.
+   * Locks the rows of a change and adds them to `held`. Resolves with true if it had to wait, in which case
+   * earlier reads may be stale. Rejects with ThrottlingException if a queue is full; some rows may then
+   * remain locked.
    */
   async take(held: HeldRows, change: RowsChange): Promise<boolean> {
     const wanted = rowsOf(change);
@@ -67,8 +68,8 @@ export class RowQueues {
 }
 
 /**
- * Version rows are not locked, because the ones that a change writes depend on the existing versions. Every change to
- * an object includes its row in the table `object`, so that lock serialises them.
+ * Version rows are not locked, because the ones that a change writes depend on the existing versions. Every
+ * change to an object includes its row in the table `object`, so that lock serialises them.
  */
 const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 

@@ -1,4 +1,7 @@
-/** Summarises the calls that get no event of their own, so that a flood cannot hide what else its sender tried. */
+/**
+ * Summarises the calls that get no event of their own, so that a flood cannot hide what else its sender
+ * tried.
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -11,7 +14,9 @@ const MAX_GROUPS = 32;
 /** The characters that are kept of a text that the caller chooses. */
 const MAX_TEXT = 160;
 
-/** The calls of one user or role with the same operation and outcome. The texts describe the first of them. */
+/**
+ * The calls of one user or role with the same operation and outcome. The texts describe the first of them.
+ */
 type Group = Readonly<Record<'principalId' | 'sourceIp' | 'operation' | 'resource' | 'errorCode', string>> & {
   calls: number;
 };
@@ -22,7 +27,10 @@ interface Summary extends Pick<Call, 'account' | 'region' | 'time'> {
   readonly groups: Map<string, Group>;
 }
 
-/** Writes at most one event `CallsThrottled` a minute for each party of the journal budget (docs/internals/formats/journal.md). */
+/**
+ * Writes at most one event `CallsThrottled` a minute for each party of the journal budget
+ * (docs/internals/formats/journal.md).
+ */
 export class ThrottledCalls {
   readonly #write: (facts: EventFacts) => Promise<void>;
   readonly #clock: Clock;
@@ -35,7 +43,9 @@ export class ThrottledCalls {
     this.#write = write;
   }
 
-  /** `errorCode` is the reason for which the call was refused, even if its client only sees the throttling. */
+  /**
+   * `errorCode` is the reason for which the call was refused, even if its client only sees the throttling.
+   */
   add(call: Call<never>, errorCode: string): void {
     const { account, region, time, caller, sourceIp, record } = call;
     const { operations, groups } = this.#summaries.getOrInsertComputed(partyOf(call), () => ({

@@ -1,6 +1,6 @@
 /**
- * Refuses requests for unsupported services and operations, in the error format that the service's clients expect. The
- * service is taken from the credential scope.
+ * Refuses requests for unsupported services and operations, in the error format that the service's clients
+ * expect. The service is taken from the credential scope.
  */
 import { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';

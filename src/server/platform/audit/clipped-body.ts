@@ -14,8 +14,9 @@ const FREE_FORM = ['requestParameters', 'responseElements', 'additionalEventData
 const sizeOf = (value: Json | undefined): number => Buffer.byteLength(JSON.stringify(value ?? null));
 
 /**
- * Returns the JSON of a body within CLIPPED_MAX. The largest member is always shortened first, so that a caller cannot
- * hide its identity or its target by padding something else. `uses` is kept whole for the counter check.
+ * Returns the JSON of a body within CLIPPED_MAX. The largest member is always shortened first, so that a
+ * caller cannot hide its identity or its target by padding something else. `uses` is kept whole for the
+ * counter check.
  */
 export function clippedBody(text: string): string {
   const size = Buffer.byteLength(text);

@@ -1,6 +1,7 @@
 /**
- * Converts journal entries to CloudTrail records: AWS CloudTrail user guide, "CloudTrail record contents" (version
- * 1.11), and the KMS developer guide's examples of log entries. Members are in the order of those examples.
+ * Converts journal entries to CloudTrail records: AWS CloudTrail user guide, "CloudTrail record contents"
+ * (version 1.11), and the KMS developer guide's examples of log entries. Members are in the order of those
+ * examples.
  */
 import { accountInArn } from '../../../base/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
@@ -11,7 +12,10 @@ import { EVENT_VERSION } from './event-body.ts';
 /** Replaces the identity if the body was erased. Other members of an erased body are absent. */
 const ERASED: JsonObject = { type: 'Unknown' };
 
-/** Returns the CloudTrail record of an entry. If the body was erased, only the envelope's fields are filled in. */
+/**
+ * Returns the CloudTrail record of an entry. If the body was erased, only the envelope's fields are filled
+ * in.
+ */
 export const toCloudTrail = (entry: JournalEntry): JsonObject => recordOf(parseEvent(entry));
 
 /** Like `toCloudTrail`, for an entry that has been parsed. */
@@ -79,7 +83,10 @@ function resource(arn: string): JsonObject {
   });
 }
 
-/** CloudTrail user guide, "Data events". All other calls are management events, including the uses of KMS keys. */
+/**
+ * CloudTrail user guide, "Data events". All other calls are management events, including the uses of KMS
+ * keys.
+ */
 const DATA_EVENTS: ReadonlyMap<string, RegExp> = new Map([
   ['s3.amazonaws.com', /Object(?!LockConfiguration)|Upload|^ListParts$|^HeadBucket$/],
   ['ebs.amazonaws.com', /Block/],

@@ -1,9 +1,9 @@
 /**
  * The interface of the journal. Formats: docs/internals/formats/journal.md.
  *
- * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a Merkle
- * leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the remaining
- * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
+ * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a
+ * Merkle leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the
+ * remaining CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
  */
 
 import type { Caller, KeyUse } from '../../../base/aws/call.ts';
@@ -13,7 +13,9 @@ import type { EntryBytes, EventType, PolicyDecision } from '../../../verify/log/
 
 export interface EncodedEvent extends EntryBytes {
   readonly id: string;
-  /** Copies for other accounts whose resources the call used, and further parts. All are appended together. */
+  /**
+   * Copies for other accounts whose resources the call used, and further parts. All are appended together.
+   */
   readonly copies?: readonly EncodedEvent[];
 }
 
@@ -49,8 +51,8 @@ export interface EventFacts {
 }
 
 /**
- * Whether an event is the resource owner's copy of a cross-account call. Counts of calls or key uses across all
- * accounts MUST exclude copies.
+ * Whether an event is the resource owner's copy of a cross-account call. Counts of calls or key uses across
+ * all accounts MUST exclude copies.
  */
 export const isOwnerCopy = ({ id, shared }: Pick<EventFacts, 'id' | 'shared'>): boolean =>
   shared !== undefined && shared !== id;
@@ -65,12 +67,13 @@ export type ReadFilter = 'own';
 
 export interface Journal {
   /**
-   * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be written.
+   * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be
+   * written.
    */
   append(event: EncodedEvent): Promise<void>;
   /**
-   * Makes `size`, `lastTime` and reads include every event that any node had acknowledged before this call. Until then
-   * they may lag, even behind this node's appends. Rejects with JournalError.
+   * Makes `size`, `lastTime` and reads include every event that any node had acknowledged before this call.
+   * Until then they may lag, even behind this node's appends. Rejects with JournalError.
    */
   catchUp(): Promise<void>;
   /** Number of durable entries. */
@@ -95,7 +98,10 @@ export interface AccountRange {
   readonly newestFirst: boolean;
 }
 
-/** A read has covered its range up to and including `index`. A step without an entry only reports that progress. */
+/**
+ * A read has covered its range up to and including `index`. A step without an entry only reports that
+ * progress.
+ */
 export interface AccountStep {
   readonly index: number;
   readonly entry?: JournalEntry;
@@ -104,8 +110,9 @@ export interface AccountStep {
 /** The journal, indexed by the `account` of its envelopes. */
 export interface AccountLog extends Pick<Journal, 'size' | 'catchUp'> {
   /**
-   * Yields the retained entries of a range, ordered by index. It MUST include every entry below `size`, and the work
-   * between two steps MUST be bounded, so that a caller can stop and continue later. Rejects with JournalError.
+   * Yields the retained entries of a range, ordered by index. It MUST include every entry below `size`, and
+   * the work between two steps MUST be bounded, so that a caller can stop and continue later. Rejects with
+   * JournalError.
    */
   readAccount(range: AccountRange): AsyncIterable<AccountStep>;
 }

@@ -30,7 +30,9 @@ export type EntryFacts = Pick<
   readonly principalId?: string;
 };
 
-/** Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed. */
+/**
+ * Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed.
+ */
 export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EntryFacts })): EntryFacts {
   if ('facts' in entry && entry.facts !== undefined) return entry.facts;
   const envelope = parseEnvelope(entry);

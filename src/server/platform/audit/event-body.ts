@@ -1,7 +1,8 @@
 /**
  * Encodes the body of an event: the CloudTrail fields that are not in the envelope, as canonical JSON
- * (docs/internals/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by hand in key order. A
- * property test compares it with canonicalJson. Field limits are CloudTrail's ("CloudTrail record contents").
+ * (docs/internals/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by
+ * hand in key order. A property test compares it with canonicalJson. Field limits are CloudTrail's
+ * ("CloudTrail record contents").
  */
 
 import type { DecidingStatement } from '../../../base/aws/call.ts';
@@ -19,7 +20,9 @@ const TEXT_MAX = 1024;
 const PARAMETERS_MAX = 100 * 1024;
 export const ADDITIONAL_MAX = 28 * 1024;
 const DECISION_MAX = 28 * 1024;
-/** The maximum size in bytes of a list of resources or uses that overflows from the envelope into the body. */
+/**
+ * The maximum size in bytes of a list of resources or uses that overflows from the envelope into the body.
+ */
 const LIST_MAX = 16 * 1024;
 
 /** Values that are in the body because they are not allowed in the envelope, or do not fit. */
@@ -32,7 +35,9 @@ export interface Overflow {
 const commonText = memoize(MIB, (text) => JSON.stringify(clip(text)));
 const statementTexts = new WeakMap<DecidingStatement, string>();
 
-/** Returns the body's JSON. Oversized fields are truncated or omitted; an oversized list throws RangeError. */
+/**
+ * Returns the body's JSON. Oversized fields are truncated or omitted; an oversized list throws RangeError.
+ */
 export function bodyText(facts: EventFacts, overflow: Overflow | undefined): string {
   const { requestParameters, responseElements, additionalEventData } = facts;
   let text = '{';
@@ -54,8 +59,8 @@ export function bodyText(facts: EventFacts, overflow: Overflow | undefined): str
 }
 
 /**
- * Splits `additionalEventData` whose list `objects` would make it too large into numbered parts, one for each event.
- * Returns undefined if one event is enough.
+ * Splits `additionalEventData` whose list `objects` would make it too large into numbered parts, one for each
+ * event. Returns undefined if one event is enough.
  */
 export function splitObjects({
   additionalEventData: data,

@@ -1,7 +1,7 @@
 /**
- * Buffers of encoded events until they are written. Many events share a slab, and random salts are generated many at a
- * time. A slab cannot be transferred to another thread, because it contains other events too, and a structured clone of
- * one event copies the whole slab: copy an event's bytes before posting them.
+ * Buffers of encoded events until they are written. Many events share a slab, and random salts are generated
+ * many at a time. A slab cannot be transferred to another thread, because it contains other events too, and a
+ * structured clone of one event copies the whole slab: copy an event's bytes before posting them.
  */
 
 import { randomFillSync } from 'node:crypto';

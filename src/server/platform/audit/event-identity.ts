@@ -11,7 +11,10 @@ const foreign = new WeakMap<Caller, string>();
 /** CloudTrail's name for callers without a signature. */
 const ANONYMOUS: Members = { accountId: 'ANONYMOUS_PRINCIPAL', principalId: '', type: 'AWSAccount' };
 
-/** Returns the identity as JSON for the caller's own log. Anonymous calls are logged in the resource's account. */
+/**
+ * Returns the identity as JSON for the caller's own log. Anonymous calls are logged in the resource's
+ * account.
+ */
 export const identityText = (caller: Caller): string =>
   caller.type === 'Anonymous' ? cached(identities, caller, () => ANONYMOUS) : ownIdentityText(caller);
 
@@ -27,7 +30,10 @@ const ownIdentityText = (caller: Caller): string =>
     type,
   }));
 
-/** Returns the identity as JSON for another account's log, without user or role names. Operators are shown in full. */
+/**
+ * Returns the identity as JSON for another account's log, without user or role names. Operators are shown in
+ * full.
+ */
 export const foreignIdentityText = (caller: Caller): string =>
   caller.type === 'Operator'
     ? identityText(caller)

@@ -1,12 +1,13 @@
 /**
- * Encodes events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen, because Merkle trees are
- * built over it. A change needs a new value of `v`, and the test vectors for old values must be kept.
+ * Encodes events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen, because
+ * Merkle trees are built over it. A change needs a new value of `v`, and the test vectors for old values must
+ * be kept.
  *
- * If a call uses resources of other accounts, each of them gets a copy of the event, so that an account's log shows
- * every use of its keys and buckets.
+ * If a call uses resources of other accounts, each of them gets a copy of the event, so that an account's log
+ * shows every use of its keys and buckets.
  *
- * An event is encoded for every request, so both texts are built by hand from cached parts. The envelope has no
- * personal data: only words from fixed sets, and ARNs that end in an id that Lockholm generated.
+ * An event is encoded for every request, so both texts are built by hand from cached parts. The envelope has
+ * no personal data: only words from fixed sets, and ARNs that end in an id that Lockholm generated.
  */
 
 import { hash, randomUUID } from 'node:crypto';
@@ -32,7 +33,9 @@ export interface FreshEvent extends EncodedEvent {
   readonly facts: EntryFacts;
 }
 
-/** An event stays in memory for seconds. All its facts would keep the request and the response alive as long. */
+/**
+ * An event stays in memory for seconds. All its facts would keep the request and the response alive as long.
+ */
 const factsToKeep = (
   facts: EventFacts,
 ): Required<Omit<EntryFacts, 'node' | 'accessKeyId' | 'principalId'>> => ({
@@ -55,8 +58,8 @@ const factsToKeep = (
 });
 
 /**
- * Returns the event encoder for a node. `node` is the node's permanent name. The encoder throws TypeError for a
- * malformed identifier, and RangeError for an event that is too large.
+ * Returns the event encoder for a node. `node` is the node's permanent name. The encoder throws TypeError for
+ * a malformed identifier, and RangeError for an event that is too large.
  */
 export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
   const nodeText = `,"node":"${word(node)}","readOnly":`;
@@ -104,7 +107,9 @@ function withoutNames(facts: EventFacts): EventFacts {
   return errorMessage?.includes(facts.caller.arn) ? others : facts;
 }
 
-/** Keeps only the owner's own statements and grants, because the caller's policies are private to its account. */
+/**
+ * Keeps only the owner's own statements and grants, because the caller's policies are private to its account.
+ */
 function decisionForOwner({ decision }: EventFacts): Pick<EventFacts, 'decision'> | undefined {
   return decision && { decision: { statements: decision.statements.filter(({ kind }) => OWNERS.has(kind)) } };
 }
@@ -132,14 +137,16 @@ function isoTime(time: number): string {
 interface Lists {
   readonly resources: string;
   readonly uses: string;
-  /** The envelope's `inBody` member, which lists the values that overflowed into the body. Empty if none did. */
+  /**
+   * The envelope's `inBody` member, which lists the values that overflowed into the body. Empty if none did.
+   */
   readonly mark: string;
   readonly overflow: Overflow | undefined;
 }
 
 /**
- * The largest envelope without `resources` and `uses`: nine words of 128 bytes, the syntax between them, and room for
- * the reserved member `within`.
+ * The largest envelope without `resources` and `uses`: nine words of 128 bytes, the syntax between them, and
+ * room for the reserved member `within`.
  */
 const FIXED_MAX = 1664;
 
@@ -157,8 +164,8 @@ function chooseLists(facts: EventFacts): Lists {
 }
 
 /**
- * Fills the envelope with as many uses as fit, because the counter check depends on them, and then with resources. A
- * truncated list is stored in full in the body, and named in the envelope's `inBody`.
+ * Fills the envelope with as many uses as fit, because the counter check depends on them, and then with
+ * resources. A truncated list is stored in full in the body, and named in the envelope's `inBody`.
  */
 function overflowLists(facts: EventFacts, resources: readonly string[], uses: readonly string[]): Lists {
   const keptUses = prefix(uses, ENVELOPE_MAX - FIXED_MAX);

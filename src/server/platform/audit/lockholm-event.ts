@@ -12,15 +12,17 @@ export const JOURNAL_TAMPERED = 'JournalTampered';
 export const JOURNAL_CUT_SHORT = 'JournalCutShort';
 
 /**
- * The account and Region that an event belongs to. Events of the whole node belong to an account that the server
- * chooses.
+ * The account and Region that an event belongs to. Events of the whole node belong to an account that the
+ * server chooses.
  */
 export interface EventAccount {
   readonly account: string;
   readonly region: string;
 }
 
-/** Returns the facts of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch. */
+/**
+ * Returns the facts of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch.
+ */
 export function lockholmEvent(
   name: string,
   home: EventAccount,

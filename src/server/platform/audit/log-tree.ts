@@ -1,4 +1,7 @@
-/** The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry n. */
+/**
+ * The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry
+ * n.
+ */
 
 import type { Checkpoint, StatementPurpose } from '../../../base/tlog/checkpoint.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
@@ -12,7 +15,9 @@ export interface WitnessState {
   readonly time: number;
   /** Why it did not cosign the newest checkpoint. It is meant for the operator. */
   readonly problem?: string;
-  /** Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it. */
+  /**
+   * Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it.
+   */
   readonly disagrees?: true;
 }
 
@@ -32,18 +37,24 @@ export interface PublishedCheckpoint extends Checkpoint {
   readonly earlier: readonly string[];
 }
 
-/** All methods work on every node. They reject with TlogError if the stored tree is damaged or was replaced. */
+/**
+ * All methods work on every node. They reject with TlogError if the stored tree is damaged or was replaced.
+ */
 export interface LogTree {
-  /** Returns the stored checkpoint, or undefined before the first one of this log. It may be of any age, or put back. */
+  /**
+   * Returns the stored checkpoint, or undefined before the first one of this log. It may be of any age, or
+   * put back.
+   */
   newest(): Promise<PublishedCheckpoint | undefined>;
   /**
-   * Returns the newest checkpoint if this node has signed one and asked the witnesses within the last minute. Otherwise
-   * it publishes one, and rejects if that fails. Statements about witnesses MUST use this.
+   * Returns the newest checkpoint if this node has signed one and asked the witnesses within the last minute.
+   * Otherwise it publishes one, and rejects if that fails. Statements about witnesses MUST use this.
    */
   confirmed(): Promise<PublishedCheckpoint>;
   /**
-   * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the witnesses.
-   * If this node began doing so less than `maxAgeMs` ago, that result is returned. Calls of tenants MUST allow an age.
+   * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the
+   * witnesses. If this node began doing so less than `maxAgeMs` ago, that result is returned. Calls of
+   * tenants MUST allow an age.
    */
   publish(maxAgeMs: number): Promise<PublishedCheckpoint>;
   /** Returns the tree of a checkpoint from this interface, which has the leaf hashes and proofs. */

@@ -1,6 +1,7 @@
 /**
- * Opens and closes the journal and everything that is derived from it, in the right order. Once the domain state is
- * loaded, `begin` finishes the work of the last run. Only then may events be appended, and the views be read.
+ * Opens and closes the journal and everything that is derived from it, in the right order. Once the domain
+ * state is loaded, `begin` finishes the work of the last run. Only then may events be appended, and the views
+ * be read.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -36,13 +37,19 @@ export interface Audit extends Views {
   /** How many entries were missing from the end of the journal when it was opened, according to the store. */
   readonly missingEntries: number;
   /**
-   * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other event is
-   * appended and any request served. Rejects with JournalError or StoreError.
+   * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other
+   * event is appended and any request served. Rejects with JournalError or StoreError.
    */
   begin(authenticator: LogAuthenticator): Promise<StartupRecovery>;
-  /** Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop it. */
+  /**
+   * Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop
+   * it.
+   */
   lead(rows: Rows): () => Promise<void>;
-  /** Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop that. */
+  /**
+   * Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop
+   * that.
+   */
   watchEntries(listener: EntryListener): () => void;
   /** Ends all work that needs the authenticator, and numbers the last events. */
   finish(): Promise<void>;
@@ -103,8 +110,8 @@ export function openAudit(options: AuditOptions): Audit {
   const found = { lastTime: 0, missingEntries: 0 };
   const stopping = new AsyncDisposableStack();
   /**
-   * Returns the sessions of a front that was killed. Neither a full disk nor a long rebuild of the views may hold up
-   * the start, so the sessions may be left to the next one.
+   * Returns the sessions of a front that was killed. Neither a full disk nor a long rebuild of the views may
+   * hold up the start, so the sessions may be left to the next one.
    */
   const resumeAlone = async () => {
     const save = () => follower.save().catch(report);

@@ -1,6 +1,7 @@
 /**
  * Decides which entries of the journal may expire. The journal opens first, but the parts that have a say
- * open later: the tree, the backup and the accounts. Nothing expires until `begin` has been given all of them.
+ * open later: the tree, the backup and the accounts. Nothing expires until `begin` has been given all of
+ * them.
  */
 
 import { assertDefined } from '../../../base/ids.ts';

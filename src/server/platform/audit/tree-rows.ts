@@ -81,6 +81,9 @@ export const headOf = ({ size, root }: Pick<TreeRecord, 'size' | 'root'>): TreeH
   root: Buffer.from(root, 'base64'),
 });
 
-/** Returns the first entry that the next extension reads. It begins with a leaf that the tree has, to compare it. */
+/**
+ * Returns the first entry that the next extension reads. It begins with a leaf that the tree has, to compare
+ * it.
+ */
 export const firstNeeded = ({ first, size, digested }: TreeRecord): number =>
   Math.max(first, Math.min(digested, size - 1));

@@ -1,6 +1,6 @@
 /**
- * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token that only an
- * engine can open. It appears in plaintext only once, in the response that creates the key.
+ * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token
+ * that only an engine can open. It appears in plaintext only once, in the response that creates the key.
  */
 
 import { randomInt } from 'node:crypto';
@@ -48,7 +48,10 @@ export const accessKeyTable = defineTable<AccessKey>({
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const RANDOM_CHARACTERS = 16;
 
-/** Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for a proxy), then 16 base32 characters with 80 random bits. */
+/**
+ * Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for a proxy), then 16 base32 characters with
+ * 80 random bits.
+ */
 export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
   let id: string = prefix;
   for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomInt(BASE32.length)];
@@ -81,8 +84,8 @@ export interface NewAccessKey {
 }
 
 /**
- * Generates an access key for an account's root. The key exists only once the caller commits its `change`. Without a
- * `creator`, it is marked as created by the operator.
+ * Generates an access key for an account's root. The key exists only once the caller commits its `change`.
+ * Without a `creator`, it is marked as created by the operator.
  */
 export const newRootAccessKey = (
   engine: Engine,
@@ -135,8 +138,8 @@ async function newAccessKey(
 }
 
 /**
- * Returns the caller that an access key authenticates. `user` is the current row of the key's user. The principal id of
- * a root user is its account id (IAM user guide, "CloudTrail userIdentity").
+ * Returns the caller that an access key authenticates. `user` is the current row of the key's user. The
+ * principal id of a root user is its account id (IAM user guide, "CloudTrail userIdentity").
  */
 export const callerOf = (accessKeyId: string, key: AccessKey, user?: User): Caller =>
   Object.freeze({

@@ -18,7 +18,9 @@ export interface Account {
   readonly alias?: string | null;
   /** The laws that the account has declared for itself. */
   readonly laws?: readonly Law[];
-  /** The most bytes that the account may hold, or null for no limit. Without these two, the defaults apply. */
+  /**
+   * The most bytes that the account may hold, or null for no limit. Without these two, the defaults apply.
+   */
   readonly storageLimit?: number | null;
   /** The most HSMs that it may have in all Regions. */
   readonly hsmLimit?: number;

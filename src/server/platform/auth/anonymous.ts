@@ -2,8 +2,8 @@ import type { Caller } from '../../../base/aws/call.ts';
 import type { AccountId } from '../../../base/ids.ts';
 
 /**
- * The caller of an unsigned request. Its account id is deliberately not twelve digits, so it never matches the owner of
- * a resource. Source: IAM user guide, "Variables and tags", table of principal values.
+ * The caller of an unsigned request. Its account id is deliberately not twelve digits, so it never matches
+ * the owner of a resource. Source: IAM user guide, "Variables and tags", table of principal values.
  */
 export const anonymous: Caller = Object.freeze({
   type: 'Anonymous',

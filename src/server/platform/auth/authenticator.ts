@@ -15,7 +15,9 @@ export interface Authenticated {
   readonly chunkSeed?: ChunkSeed | typeof ANY_SIGNATURE;
 }
 
-/** The authentication fields of a POST form. The signature covers the form's policy instead of the request. */
+/**
+ * The authentication fields of a POST form. The signature covers the form's policy instead of the request.
+ */
 export interface SignedForm {
   /** The policy, exactly as it was signed. */
   readonly text: string;
@@ -37,7 +39,10 @@ export interface SignedV2 {
   readonly signature: string;
 }
 
-/** Identifies the signer of a text, such as a form's policy. `head` belongs to its request. Rejects with ServiceError. */
+/**
+ * Identifies the signer of a text, such as a form's policy. `head` belongs to its request. Rejects with
+ * ServiceError.
+ */
 export interface FormAuthenticator {
   authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;
   /** The service MUST check the expiry, which is part of the message. */
@@ -45,12 +50,12 @@ export interface FormAuthenticator {
 }
 
 /**
- * Identifies the sender of a request, or throws or rejects with ServiceError. `service` is the addressed service, as
- * named in a credential scope. `payloadHash` is the hex SHA-256 of the body. For a streamed body it is the declared
- * value, which the reader of the body MUST verify.
+ * Identifies the sender of a request, or throws or rejects with ServiceError. `service` is the addressed
+ * service, as named in a credential scope. `payloadHash` is the hex SHA-256 of the body. For a streamed body
+ * it is the declared value, which the reader of the body MUST verify.
  *
- * `signedAt` MUST be set only to check a request again that was accepted before. The age of its signature is then judged
- * at that time, but its credential must still be valid now.
+ * `signedAt` MUST be set only to check a request again that was accepted before. The age of its signature is
+ * then judged at that time, but its credential must still be valid now.
  */
 export interface Authenticator {
   authenticate(

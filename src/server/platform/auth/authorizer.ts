@@ -1,6 +1,6 @@
 /**
- * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands and for
- * Lockholm's own calls. All other calls are decided by policy-authorizer.ts.
+ * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands
+ * and for Lockholm's own calls. All other calls are decided by policy-authorizer.ts.
  */
 import type { Call, Target } from '../../../base/aws/call.ts';
 import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
@@ -9,11 +9,15 @@ import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
 export const OPERATOR_SERVICE = 'operator';
 
 export interface Authorizer {
-  /** Throws or rejects with AccessDeniedException unless the call is allowed to perform the target's action. */
+  /**
+   * Throws or rejects with AccessDeniedException unless the call is allowed to perform the target's action.
+   */
   authorize(call: Call<never>, target: Target): void | Promise<void>;
 }
 
-/** Restricts operators to the operator service, and all other callers to the resources of their own account. */
+/**
+ * Restricts operators to the operator service, and all other callers to the resources of their own account.
+ */
 export const ownerAuthorizer: Authorizer = {
   authorize(call, { action, resource, account, unnamed }) {
     const { caller } = call;

@@ -1,4 +1,7 @@
-/** Sets of callers for policy/bounds.ts. The fixed condition keys MUST have the values that request-context.ts gives them. */
+/**
+ * Sets of callers for policy/bounds.ts. The fixed condition keys MUST have the values that request-context.ts
+ * gives them.
+ */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 import { type AccountId, accountInArn, rootArn } from '../../../base/ids.ts';
 import { type CallerSet, type FixedKeys, OPEN } from '../../../policy/bounds.ts';
@@ -79,7 +82,10 @@ export const rootCallers = (account: AccountId): CallerSet => ({
   }),
 });
 
-/** Every present and future principal of an account. `isMember` recognises the unique ids of its users and roles. */
+/**
+ * Every present and future principal of an account. `isMember` recognises the unique ids of its users and
+ * roles.
+ */
 export const accountCallers = (account: AccountId, isMember: (id: string) => boolean): CallerSet => ({
   // Like a root user, the account is limited by no identity policy, because it can write its own.
   principal: { account, isRoot: true, names: [], source: [] },
@@ -132,7 +138,9 @@ export function entityCallers(entity: User | Role): CallerSet {
   };
 }
 
-/** The federated users that a user creates. They have at most its policies, under any name that it chooses. */
+/**
+ * The federated users that a user creates. They have at most its policies, under any name that it chooses.
+ */
 export const federatedCallers = ({ account, id }: User): CallerSet => ({
   principal: { account, isRoot: false, names: [], source: [principalName('AWS', id)] },
   mayBeNamed: (name) => isFederatedName(name) && name.startsWith(`AWS:${account}:`),

@@ -1,7 +1,8 @@
 /**
- * Sign-in links of the console, and the sessions that they open (docs/internals/decisions/console.md). Each stands in for the
- * credential that asked for it: its caller is that credential's caller, looked up again for every request. A row has
- * only a hash of the key's id, from which an engine derives the secret. Backups leave the rows out.
+ * Sign-in links of the console, and the sessions that they open (docs/internals/decisions/console.md). Each
+ * stands in for the credential that asked for it: its caller is that credential's caller, looked up again for
+ * every request. A row has only a hash of the key's id, from which an engine derives the secret. Backups
+ * leave the rows out.
  */
 
 import { hash, randomUUID } from 'node:crypto';
@@ -23,7 +24,10 @@ type Kind = 'link' | 'session';
 const LIFETIME_MS: Readonly<Record<Kind, number>> = { link: 5 * 60_000, session: 12 * 3_600_000 };
 /** Beyond this, a credential's oldest link or session ends. */
 const MAX_PER_CREDENTIAL = 16;
-/** Beyond this, the user or role that has the most loses its oldest. A refusal would let one of them keep out the rest. */
+/**
+ * Beyond this, the user or role that has the most loses its oldest. A refusal would let one of them keep out
+ * the rest.
+ */
 const MAX_PER_ACCOUNT = 1000;
 /** The id of a key: its account, then random bytes. */
 const KEY_ID = /^ASIA(\d{12})[0-9A-F]{32}$/;
@@ -73,7 +77,10 @@ export class ConsoleSessions {
   /** The console's address. It is undefined while the console is not served. */
   url: string | undefined;
   readonly #parts: ConsoleSessionParts;
-  /** A single server's rows cannot be found after a restart, so a copy of its data folder revives no used link. */
+  /**
+   * A single server's rows cannot be found after a restart, so a copy of its data folder revives no used
+   * link.
+   */
   readonly #salt: string;
 
   constructor(parts: ConsoleSessionParts) {
@@ -157,7 +164,9 @@ export class ConsoleSessions {
 
 type Keys = readonly Stored<KeyRow>[];
 
-/** Returns the keys of an account that must end before the caller gets another. `all` has the oldest first. */
+/**
+ * Returns the keys of an account that must end before the caller gets another. `all` has the oldest first.
+ */
 function evictedFor({ accessKeyId }: Caller, all: Keys, now: number): Keys {
   const { live = [], expired = [] } = Object.groupBy(all, ({ value }) =>
     now < value.expires ? 'live' : 'expired',

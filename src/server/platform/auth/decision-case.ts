@@ -1,6 +1,6 @@
 /**
- * The input and output of `lockholm policy decide`: a JSON document with a request and its policies, and the decision.
- * The input's JSON schema is published as schemas/policy-decision-case.json.
+ * The input and output of `lockholm policy decide`: a JSON document with a request and its policies, and the
+ * decision. The input's JSON schema is published as schemas/policy-decision-case.json.
  */
 import Type, { type Static } from 'typebox';
 import { type AccountId, accountInArn, parseAccountId } from '../../../base/ids.ts';
@@ -86,7 +86,9 @@ export interface DecisionResult {
   readonly expected?: Decision['outcome'];
 }
 
-/** Evaluates a case. Throws SchemaError if it does not match the schema, PolicyError if a policy is malformed. */
+/**
+ * Evaluates a case. Throws SchemaError if it does not match the schema, PolicyError if a policy is malformed.
+ */
 export function decideCase(document: unknown): DecisionResult {
   const { request: asked, policies: written, expect } = parseAs(decisionCaseSchema, document);
   if (asked.resource !== '*' && !asked.resource.startsWith('arn:'))
@@ -138,8 +140,9 @@ function attachmentOf({ action, resource }: AccessRequest): Attachment {
 }
 
 /**
- * Service-linked roles are recognised by their reserved path, because any role can imitate their names. A session ARN
- * omits the path, so a session is exempt only if the request context has an `aws:PrincipalArn` that includes it.
+ * Service-linked roles are recognised by their reserved path, because any role can imitate their names. A
+ * session ARN omits the path, so a session is exempt only if the request context has an `aws:PrincipalArn`
+ * that includes it.
  */
 const SERVICE_LINKED_ROLE = /:role\/aws-service-role\//;
 

@@ -1,6 +1,7 @@
 /**
- * Collects and compiles the policies that apply to a caller. Once the caller's rows are cached, a decision reads
- * nothing from the store. Compiled policies are keyed by row object, so an updated row is recompiled automatically.
+ * Collects and compiles the policies that apply to a caller. Once the caller's rows are cached, a decision
+ * reads nothing from the store. Compiled policies are keyed by row object, so an updated row is recompiled
+ * automatically.
  */
 
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
@@ -43,11 +44,16 @@ const ROOT_PERMISSIONS: Permissions = { tags: NO_TAGS };
 /** Returns a row's value, null if it is known to be deleted, or undefined if it must be loaded first. */
 type Lookup = <Row extends Entity | ManagedPolicy>(table: Table<Row>, id: string) => Row | null | undefined;
 
-/** Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has none. */
+/**
+ * Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has none.
+ */
 export class CallerPermissions {
   readonly #rows: Rows;
   readonly #compiled = new LruCache({ bytes: 128 * MIB, sizeOf });
-  /** Finds evicted policies until they are collected, so that a caller with too many does not compile each time. */
+  /**
+   * Finds evicted policies until they are collected, so that a caller with too many does not compile each
+   * time.
+   */
   readonly #uncollected = new WeakMap<Entity | ManagedPolicy, WeakRef<readonly CompiledPolicy[]>>();
   readonly #tags = new WeakMap<Entity, ReadonlyMap<string, string>>();
   readonly #aws = new Map<string, CompiledPolicy>();
@@ -71,7 +77,9 @@ export class CallerPermissions {
     return row && this.#compiledOf(row) && row;
   };
 
-  /** Returns undefined if a required row is missing. It does not yield, so it sees the cache at one moment. */
+  /**
+   * Returns undefined if a required row is missing. It does not yield, so it sees the cache at one moment.
+   */
   #collect(caller: Caller, lookup: Lookup): Permissions | undefined {
     const { session } = caller;
     const limits = session === undefined ? {} : this.#sessionPolicies(session, lookup);
@@ -97,8 +105,9 @@ export class CallerPermissions {
   }
 
   /**
-   * Loads and compiles all rows that the caller's permissions depend on. It keeps them itself, because a row that is
-   * being changed can stay out of the cache. Rejects with StoreError `conflict` if the caller needs other rows by then.
+   * Loads and compiles all rows that the caller's permissions depend on. It keeps them itself, because a row
+   * that is being changed can stay out of the cache. Rejects with StoreError `conflict` if the caller needs
+   * other rows by then.
    */
   async #load(caller: Caller): Promise<Permissions> {
     const loaded = new Map<string, Entity | ManagedPolicy | null>();
@@ -217,7 +226,10 @@ export const compile = (
   attachment: Attachment = 'identity',
 ): CompiledPolicy => ({ ...compilePolicy(parsePolicy(document, attachment), name), text: document });
 
-/** Compiles the policy of a resource for analysis. A malformed one, which an early version may have stored, allows nothing. */
+/**
+ * Compiles the policy of a resource for analysis. A malformed one, which an early version may have stored,
+ * allows nothing.
+ */
 export function compileStored(document: string, attachment: Attachment): CompiledPolicy {
   try {
     return compile(document, '', attachment);

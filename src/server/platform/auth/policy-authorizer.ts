@@ -1,6 +1,6 @@
 /**
- * Authorises calls by the policies of the caller and the resource. Operator commands follow a fixed rule, which no
- * tenant policy can change.
+ * Authorises calls by the policies of the caller and the resource. Operator commands follow a fixed rule,
+ * which no tenant policy can change.
  */
 
 import type {
@@ -31,7 +31,9 @@ import { CallerPermissions, compile, type Permissions } from './permissions.ts';
 import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
 
-/** Limits the allowing statements that are journalled for one call. DeleteObjects has one decision per object. */
+/**
+ * Limits the allowing statements that are journalled for one call. DeleteObjects has one decision per object.
+ */
 const MAX_ALLOWANCES = 16;
 const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
 
@@ -40,14 +42,14 @@ type ResourceAttachment = 'key' | 'trust' | 'resource';
 const policyCache = () => new LruCache<CompiledPolicy>({ bytes: 64 * MIB, sizeOf: compiledSize });
 
 /**
- * Evaluates policies, and records the deciding statements for the journal. Grants are looked up only after an implicit
- * deny, so they never override an explicit one.
+ * Evaluates policies, and records the deciding statements for the journal. Grants are looked up only after an
+ * implicit deny, so they never override an explicit one.
  */
 export class PolicyAuthorizer implements Authorizer {
   readonly #permissions: CallerPermissions;
   /**
-   * Keyed by text, since most keys of an account have the same policy. Each type has its own cache: a statement without
-   * a Resource applies in a trust policy, but not in a key policy.
+   * Keyed by text, since most keys of an account have the same policy. Each type has its own cache: a
+   * statement without a Resource applies in a trust policy, but not in a key policy.
    */
   readonly #resourcePolicies = { key: policyCache(), trust: policyCache(), resource: policyCache() };
   readonly #principals = new WeakMap<Caller, PolicyPrincipal>();
@@ -59,7 +61,8 @@ export class PolicyAuthorizer implements Authorizer {
   authorize(call: Call<never>, target: Target): void | Promise<void> {
     const { caller } = call;
     if (target.needsNoPermission) return;
-    // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as on AWS.
+    // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as
+    // on AWS.
     if (caller.type === 'Operator' || (caller.type === 'AWSService' && caller.sourceArn === undefined))
       return ownerAuthorizer.authorize(call, target);
     const permissions = this.#permissions.get(caller);

@@ -6,7 +6,10 @@ import { entityArn } from './directory/entity.ts';
 /** Key policies name the callers of all XKS proxies as this service, and one proxy by `aws:SourceArn`. */
 export const XKS_PRINCIPAL = 'xks.amazonaws.com';
 
-/** Returns the caller's ARN. For a role's session this is the role's full ARN (IAM user guide, "aws:PrincipalArn"). */
+/**
+ * Returns the caller's ARN. For a role's session this is the role's full ARN (IAM user guide,
+ * "aws:PrincipalArn").
+ */
 export const principalArnOf = ({ type, account, arn, rolePath = '/' }: Caller): string =>
   type === 'AssumedRole'
     ? entityArn('role', { account, path: rolePath, name: arn.split('/')[1] ?? '' })

@@ -1,6 +1,6 @@
 /**
- * The global condition keys, by lower-case name. Each value is computed only if a policy uses it. Source: IAM user
- * guide, "AWS global condition context keys".
+ * The global condition keys, by lower-case name. Each value is computed only if a policy uses it. Source: IAM
+ * user guide, "AWS global condition context keys".
  */
 import type { Call, ConditionValues, Target } from '../../../base/aws/call.ts';
 import { accountInArn } from '../../../base/ids.ts';
@@ -20,7 +20,10 @@ const only =
 
 const serviceName: Value = ({ caller }) => (caller.type === 'AWSService' ? caller.principalId : undefined);
 
-/** The bearer of a web identity token is not a member of the account that registered its issuer, nor is a proxy's caller. */
+/**
+ * The bearer of a web identity token is not a member of the account that registered its issuer, nor is a
+ * proxy's caller.
+ */
 const principalAccount: Value = ({ caller }) =>
   caller.type === 'WebIdentityUser' || caller.type === 'XksProxy' ? undefined : caller.account;
 
@@ -95,7 +98,10 @@ const isUnsigned = ({ type }: Call['caller']): boolean => type === 'WebIdentityU
 
 const PRINCIPAL_TAG = 'aws:principaltag/';
 
-/** Interrupts an evaluation that needs a value from the store. The authorizer awaits `value` and evaluates again. */
+/**
+ * Interrupts an evaluation that needs a value from the store. The authorizer awaits `value` and evaluates
+ * again.
+ */
 export class ValueIsPending extends Error {
   readonly key: string;
   readonly value: Promise<ConditionValues>;
@@ -106,7 +112,10 @@ export class ValueIsPending extends Error {
   }
 }
 
-/** Returns a request's condition values. `get` throws ValueIsPending for a stored value that is not in `read` yet. */
+/**
+ * Returns a request's condition values. `get` throws ValueIsPending for a stored value that is not in `read`
+ * yet.
+ */
 export const requestContext = (
   call: Call<never>,
   target: Target,
@@ -126,7 +135,10 @@ export const requestContext = (
   },
 });
 
-/** Returns a claim that the session retains from its web identity token, for a key such as `token.example.com:sub`. */
+/**
+ * Returns a claim that the session retains from its web identity token, for a key such as
+ * `token.example.com:sub`.
+ */
 function valueOfProvider({ session }: Call['caller'], key: string): ConditionValues {
   const { provider, audience, subject, amr } = session ?? {};
   if (provider === undefined) return undefined;

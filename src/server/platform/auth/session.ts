@@ -1,6 +1,7 @@
 /**
- * Temporary credentials. Sessions are not stored: the token contains the claims, and the engine derives the secret from
- * them (docs/internals/formats/session-token.md). The permissions of the role or user are looked up on every call.
+ * Temporary credentials. Sessions are not stored: the token contains the claims, and the engine derives the
+ * secret from them (docs/internals/formats/session-token.md). The permissions of the role or user are looked
+ * up on every call.
  */
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
 import { rootArn } from '../../../base/ids.ts';
@@ -27,7 +28,9 @@ const MAX_DURATIONS_MS: Readonly<Record<SessionClaims['type'], number>> = {
   FederatedUser: MAX_DURATION_MS,
 };
 
-/** The current session key, then the previous one if it is kept. `created` is in milliseconds since the epoch. */
+/**
+ * The current session key, then the previous one if it is kept. `created` is in milliseconds since the epoch.
+ */
 export type SessionKeys = readonly { readonly id: number; readonly created: number }[];
 
 /** Claims that name their session key. */
@@ -47,17 +50,20 @@ export function padSession(
   return missing > 0 ? { ...claims, padding: ' '.repeat(Math.ceil((missing * 3) / 4)) } : claims;
 }
 
-/** Returns the input from which the engine derives the secret: the token's bytes, exactly as the client sent them. */
+/**
+ * Returns the input from which the engine derives the secret: the token's bytes, exactly as the client sent
+ * them.
+ */
 export const claimsBytes = (token: string): Uint8Array => Buffer.from(token, 'latin1');
 
 /**
- * Returns the claims of a token, or undefined if it is malformed. They MUST NOT be trusted until a request signature
- * verifies under the secret derived from the token.
+ * Returns the claims of a token, or undefined if it is malformed. They MUST NOT be trusted until a request
+ * signature verifies under the secret derived from the token.
  */
 export function decodeSession(token: string): SessionClaims | undefined {
   if (!token.startsWith(PREFIX) || token.length > MAX_TOKEN) return undefined;
-  // URLs and forms can carry characters above U+00FF. Base64 decoding skips them, but `claimsBytes` keeps their low
-  // byte, so a client could rewrite its claims without changing its secret.
+  // URLs and forms can carry characters above U+00FF. Base64 decoding skips them, but `claimsBytes` keeps
+  // their low byte, so a client could rewrite its claims without changing its secret.
   if (/[^!-~]/.test(token)) return undefined;
   try {
     const claims: unknown = JSON.parse(Buffer.from(token.slice(PREFIX.length), 'base64url').toString());
@@ -85,8 +91,8 @@ function isSessionClaims(value: unknown): value is SessionClaims {
 }
 
 /**
- * Returns whether a session may be used at `now` (ms since the epoch). An attacker with a stolen session key chooses
- * the claims, so this also refuses times that STS could not have issued under that key.
+ * Returns whether a session may be used at `now` (ms since the epoch). An attacker with a stolen session key
+ * chooses the claims, so this also refuses times that STS could not have issued under that key.
  */
 export function isSessionLive(
   claims: SessionClaims,
@@ -121,7 +127,10 @@ export async function newSession(
   return { claims: complete, token, secret };
 }
 
-/** Returns the caller for a session. `source` is the current row of its role or user, or undefined for a root user. */
+/**
+ * Returns the caller for a session. `source` is the current row of its role or user, or undefined for a root
+ * user.
+ */
 export function sessionCaller(claims: SessionClaims, source: Role | User | undefined): Caller {
   const { type, account, name = '', accessKeyId, operatorCredential } = claims;
   const sts = (resource: string): string => `arn:aws:sts::${account}:${resource}`;

@@ -27,7 +27,9 @@ const MISMATCH =
   'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.';
 export const mismatch = (): ServiceError => invalidSignature(MISMATCH);
 
-/** Thrown for a wrong signature. S3 returns `stringToSign`, so that the client can compare it with its own. */
+/**
+ * Thrown for a wrong signature. S3 returns `stringToSign`, so that the client can compare it with its own.
+ */
 export class SignatureMismatch extends ServiceError {
   readonly stringToSign: string;
 

@@ -1,4 +1,7 @@
-/** Finds the owner of credentials, before their signature is verified. All signature versions MUST use these checks. */
+/**
+ * Finds the owner of credentials, before their signature is verified. All signature versions MUST use these
+ * checks.
+ */
 
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -25,7 +28,9 @@ export async function findKeySigner(
   return user && { caller: callerOf(id, value, user.value), userMac: user.mac };
 }
 
-/** Resolves with undefined if the claims belong to another access key, or if their role or user was deleted. */
+/**
+ * Resolves with undefined if the claims belong to another access key, or if their role or user was deleted.
+ */
 export async function findSessionSigner(
   accessKeyId: string,
   claims: SessionClaims,

@@ -1,4 +1,6 @@
-/** The condition keys for tags, which all services share (IAM user guide, "Controlling access using tags"). */
+/**
+ * The condition keys for tags, which all services share (IAM user guide, "Controlling access using tags").
+ */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 
 /** Tags in any of the forms that AWS's APIs use. Some models require neither key nor value. */
@@ -21,8 +23,8 @@ const RESOURCE_TAG = 'aws:resourcetag/';
 const REQUEST_TAG = 'aws:requesttag/';
 
 /**
- * Returns the values of `aws:ResourceTag/<name>`, `aws:RequestTag/<name>` or `aws:TagKeys`, and undefined for any other
- * key. `key` must be in lower case.
+ * Returns the values of `aws:ResourceTag/<name>`, `aws:RequestTag/<name>` or `aws:TagKeys`, and undefined for
+ * any other key. `key` must be in lower case.
  */
 export function tagCondition(key: string, { resource, added, removed = [] }: TagFacts): ConditionValues {
   if (key.startsWith(RESOURCE_TAG)) return tagValues(resource, key.slice(RESOURCE_TAG.length));
@@ -32,7 +34,9 @@ export function tagCondition(key: string, { resource, added, removed = [] }: Tag
   return removed.length === 0 ? keys : (keys?.concat(removed) ?? removed);
 }
 
-/** Returns the values for a lower-case name. Condition keys are case-insensitive, so several tags can match. */
+/**
+ * Returns the values for a lower-case name. Condition keys are case-insensitive, so several tags can match.
+ */
 export const tagValues = (tags: AnyTags | undefined, name: string): ConditionValues =>
   tags && indexOf(tags).values.get(name);
 

@@ -1,4 +1,7 @@
-/** The client for a bucket of another S3 store. It encrypts nothing, so callers MUST pass only ciphertext and opaque keys. */
+/**
+ * The client for a bucket of another S3 store. It encrypts nothing, so callers MUST pass only ciphertext and
+ * opaque keys.
+ */
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
@@ -20,7 +23,10 @@ export interface BucketOptions extends Partial<RetryLimits> {
 
 export interface ReadOptions {
   readonly start?: number;
-  /** Exclusive. The default is the object's end, which the store decides: the caller then needs a limit of its own. */
+  /**
+   * Exclusive. The default is the object's end, which the store decides: the caller then needs a limit of its
+   * own.
+   */
   readonly end?: number;
   /** Whether an object that ends before `end` just yields fewer bytes. */
   readonly mayEndEarly?: boolean;
@@ -35,7 +41,10 @@ export interface ListedObject {
   readonly modified: number;
 }
 
-/** Keys are relative to the URL's prefix. Methods retry, and reject with BucketError or with the reason of their signal. */
+/**
+ * Keys are relative to the URL's prefix. Methods retry, and reject with BucketError or with the reason of
+ * their signal.
+ */
 export class BucketClient {
   /** `s3://BUCKET/PREFIX`, without a final slash. */
   readonly url: string;
@@ -52,15 +61,18 @@ export class BucketClient {
   }
 
   /**
-   * Stores an object of up to 78 GiB, whole or not at all. Resolves with false if `ifAbsent` found another object.
-   * Chunks are not copied, so they MUST NOT change until this settles. An error of `content` is passed on.
+   * Stores an object of up to 78 GiB, whole or not at all. Resolves with false if `ifAbsent` found another
+   * object. Chunks are not copied, so they MUST NOT change until this settles. An error of `content` is
+   * passed on.
    */
   put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
     const chunks = content instanceof Uint8Array ? [content] : content;
     return new Upload(this.#transport, key, options).run(chunks, this.#budget);
   }
 
-  /** Yields exactly the bytes of the range, and resumes a body that was cut. Throws `missing` or `damaged`. */
+  /**
+   * Yields exactly the bytes of the range, and resumes a body that was cut. Throws `missing` or `damaged`.
+   */
   async *read(
     key: string,
     { start = 0, end, mayEndEarly, signal }: ReadOptions = {},
@@ -99,7 +111,10 @@ export class BucketClient {
     }
   }
 
-  /** Returns a whole object, or undefined if it is missing. Rejects with `damaged` if it has more than `maxBytes`. */
+  /**
+   * Returns a whole object, or undefined if it is missing. Rejects with `damaged` if it has more than
+   * `maxBytes`.
+   */
   async get(key: string, maxBytes: number): Promise<Buffer | undefined> {
     const chunks: Buffer[] = [];
     let size = 0;
@@ -190,7 +205,10 @@ function parseSize(text: string | undefined): number {
   return Number(text);
 }
 
-/** Returns the part of an object that a reply carries. Node ends the body at Content-Length, and fails it if it is short. */
+/**
+ * Returns the part of an object that a reply carries. Node ends the body at Content-Length, and fails it if
+ * it is short.
+ */
 function rangeOf({ statusCode, headers }: IncomingMessage) {
   const length = parseSize(headers['content-length']);
   if (statusCode === 200) return { start: 0, end: length, size: length, etag: headers.etag };

@@ -12,7 +12,10 @@ export interface BucketSettings {
   readonly region: string;
   /** A PEM file with the certificates to trust instead of the system's. */
   readonly ca: string | null;
-  /** An AWS credentials file, whose `[default]` is used. If null, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are. */
+  /**
+   * An AWS credentials file, whose `[default]` is used. If null, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+   * are.
+   */
   readonly credentials: string | null;
 }
 

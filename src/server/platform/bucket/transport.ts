@@ -108,7 +108,10 @@ export class Transport {
     return key === undefined ? this.url : `${this.url}/${printable(key)}`;
   }
 
-  /** Sends a request until it succeeds, and returns what `read` makes of the reply. If `read` throws, that is retried too. */
+  /**
+   * Sends a request until it succeeds, and returns what `read` makes of the reply. If `read` throws, that is
+   * retried too.
+   */
   async call<T>(request: BucketRequest, read: (reply: IncomingMessage) => T | Promise<T>): Promise<T> {
     const retry = this.retrier(request);
     for (;;) {
@@ -126,7 +129,10 @@ export class Transport {
     }
   }
 
-  /** Returns a function that waits before the next attempt, or rejects if there is none. A BucketError is final. */
+  /**
+   * Returns a function that waits before the next attempt, or rejects if there is none. A BucketError is
+   * final.
+   */
   retrier({ method, key, signal }: BucketRequest): (error: unknown) => Promise<void> {
     const backoff = new Backoff({ firstMs: 50, capMs: 2_000, stableMs: Infinity });
     let failures = 0;
@@ -162,7 +168,10 @@ export class Transport {
     );
   }
 
-  /** Yields a reply's body. Only the time spent waiting for the store counts as a stall, not that of a slow caller. */
+  /**
+   * Yields a reply's body. Only the time spent waiting for the store counts as a stall, not that of a slow
+   * caller.
+   */
   async *chunks(reply: IncomingMessage): AsyncGenerator<Buffer> {
     const iterator: AsyncIterator<Buffer> = reply[Symbol.asyncIterator]();
     let waited = 0;
@@ -274,7 +283,10 @@ const stalled = (): Error => new Error('the store stalled');
 
 const UNTRUSTED = /^(?:UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT)|(?:DEPTH_ZERO_)?SELF_SIGNED_CERT)/;
 
-/** Describes a failed attempt. Node's own words for TLS failures name flags and source files that operators cannot use. */
+/**
+ * Describes a failed attempt. Node's own words for TLS failures name flags and source files that operators
+ * cannot use.
+ */
 function reasonOf(error: unknown): string {
   const code = String((error as NodeJS.ErrnoException).code);
   if (UNTRUSTED.test(code))

@@ -16,7 +16,9 @@ const UNBUDGETED_BYTES = 256 * 1024;
 const BUDGET_WAIT_MS = 60_000;
 const PARTY_SHARE = 3 / 4;
 const MAX_REPLY_BYTES = 64 * 1024;
-/** A random value for each write. If an answer is lost, it shows whether the stored object is this write's. */
+/**
+ * A random value for each write. If an answer is lost, it shows whether the stored object is this write's.
+ */
 const WRITE_ID = 'x-amz-meta-write-id';
 
 export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -24,7 +26,10 @@ export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 export interface WriteOptions {
   /** Leaves an existing object as it is (`If-None-Match: *`). */
   readonly ifAbsent?: boolean;
-  /** Receives the chunks that the store has acknowledged. They may then be reused, but only for other ciphertext. */
+  /**
+   * Receives the chunks that the store has acknowledged. They may then be reused, but only for other
+   * ciphertext.
+   */
   readonly onSent?: (chunks: readonly Uint8Array[]) => void;
   readonly signal?: AbortSignal | undefined;
 }
@@ -39,7 +44,10 @@ export class PartBudget {
     this.#parts = new FairQueue(parts, { slots: Math.ceil(parts * PARTY_SHARE) });
   }
 
-  /** Resolves with the function that returns the part to the budget. Rejects with `unavailable` after a minute. */
+  /**
+   * Resolves with the function that returns the part to the budget. Rejects with `unavailable` after a
+   * minute.
+   */
   acquire(): Promise<() => void> {
     const entering = Promise.resolve(this.#parts.enter(currentParty()));
     return new Promise((resolve, reject) => {

@@ -29,8 +29,8 @@ export class CatchUp {
   }
 
   /**
-   * Resolves when the cache reflects every commit that was acknowledged before this call. Rejects with StoreError
-   * `unavailable` after five seconds.
+   * Resolves when the cache reflects every commit that was acknowledged before this call. Rejects with
+   * StoreError `unavailable` after five seconds.
    */
   readonly run = (): Promise<void> =>
     new Promise((resolve, reject) => {

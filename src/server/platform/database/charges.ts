@@ -1,14 +1,17 @@
 /**
- * Turns rows into entries of the ledger (docs/internals/decisions/ledger.md). A row's entry depends on that row alone. A commit
- * adds the entries of the rows that it writes and subtracts those of the rows that it replaces, so the ledger always
- * equals the sum over all rows.
+ * Turns rows into entries of the ledger (docs/internals/decisions/ledger.md). A row's entry depends on that
+ * row alone. A commit adds the entries of the rows that it writes and subtracts those of the rows that it
+ * replaces, so the ledger always equals the sum over all rows.
  */
 
 import { parseAccountId } from '../../../base/ids.ts';
 import type { Amounts, LedgerEntry, TableName } from './contract.ts';
 import type { Charges, RowsChange } from './rows-contract.ts';
 
-/** The bytes that a row takes beside its id and content: its MAC, its entries in indexes, and unused parts of pages. */
+/**
+ * The bytes that a row takes beside its id and content: its MAC, its entries in indexes, and unused parts of
+ * pages.
+ */
 const ROW_OVERHEAD = 256;
 
 export const AMOUNTS = ['rowCount', 'rowBytes', 'contentBytes', 'provisionedBytes', 'processes'] as const;
@@ -72,7 +75,10 @@ export function entryOf(
   };
 }
 
-/** Returns an entry for each row that a change writes, and a negative one for each row that it replaces or deletes. */
+/**
+ * Returns an entry for each row that a change writes, and a negative one for each row that it replaces or
+ * deletes.
+ */
 export function entriesOf({ put = [], delete: deleted = [] }: RowsChange): readonly LedgerEntry[] {
   const entries: (LedgerEntry | undefined)[] = [];
   for (const { table, charges, id, value, read } of put)

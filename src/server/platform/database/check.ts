@@ -1,12 +1,12 @@
 /**
- * Checks that every store makes before it reads or writes. A malformed change is a programming error, so these
- * functions throw RangeError, not StoreError.
+ * Checks that every store makes before it reads or writes. A malformed change is a programming error, so
+ * these functions throw RangeError, not StoreError.
  */
 import type { RowRef, StoreChange, TableName } from './contract.ts';
 
 /**
- * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits an index
- * entry to 2,704 bytes.
+ * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits
+ * an index entry to 2,704 bytes.
  */
 const ID_BYTES = 2304;
 const TABLE_NAME = /^[a-z][a-z0-9-]{0,62}$/;
@@ -16,7 +16,10 @@ export function checkTable(table: TableName): void {
   if (!TABLE_NAME.test(table)) throw new RangeError(`invalid table name ${table}`);
 }
 
-/** Whether an id can be stored. Lone surrogates have no UTF-8 encoding, and PostgreSQL text cannot contain NUL. */
+/**
+ * Whether an id can be stored. Lone surrogates have no UTF-8 encoding, and PostgreSQL text cannot contain
+ * NUL.
+ */
 export const isId = (id: string): boolean =>
   id !== '' && id.isWellFormed() && !id.includes('\0') && Buffer.byteLength(id) <= ID_BYTES;
 
@@ -36,7 +39,9 @@ export function checkLimit(limit: number): void {
   if (!Number.isSafeInteger(limit) || limit < 1) throw new RangeError('a limit must be a positive integer');
 }
 
-/** Throws unless the position is a decimal of at most 18 digits, which fits SQLite's and PostgreSQL's 64 bits. */
+/**
+ * Throws unless the position is a decimal of at most 18 digits, which fits SQLite's and PostgreSQL's 64 bits.
+ */
 export function checkPosition(position: string): void {
   if (!/^(?:0|[1-9][0-9]{0,17})$/.test(position))
     throw new RangeError('a position must be a decimal integer');

@@ -3,7 +3,10 @@ import { randomInt } from 'node:crypto';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { StoreError } from './contract.ts';
 
-/** A node with a queue of changes to one row commits them without a gap, and wins each time until the queue is empty. */
+/**
+ * A node with a queue of changes to one row commits them without a gap, and wins each time until the queue is
+ * empty.
+ */
 const MAX_ATTEMPTS = 64;
 /** The longest wait before an attempt grows by this much with each conflict. */
 const BACKOFF_MS = 4;
@@ -23,8 +26,8 @@ const pauseMs = (failures: number): number | undefined =>
   failures > 1 ? randomInt(Math.min(failures * BACKOFF_MS, MAX_BACKOFF_MS)) : undefined;
 
 /**
- * Runs `attempt`, and after a conflict runs it again with random backoff. `attempt` MUST reread the rows that it
- * changes. Rejects with the last conflict after `MAX_ATTEMPTS`, or when `canRetry` returns false.
+ * Runs `attempt`, and after a conflict runs it again with random backoff. `attempt` MUST reread the rows that
+ * it changes. Rejects with the last conflict after `MAX_ATTEMPTS`, or when `canRetry` returns false.
  */
 export const retryConflicts = <T>(attempt: () => Promise<T>, canRetry?: () => boolean): Promise<T> =>
   retry(attempt, {

@@ -1,10 +1,11 @@
 /**
  * The interface of a store. It fits SQLite (one server for a data folder) and PostgreSQL (many nodes); each
- * implementation MUST pass the acceptance suite in test/server/platform/database/suite.ts. All writes go through `commit`. There is no
- * transaction callback, so callers compute MACs before they commit.
+ * implementation MUST pass the acceptance suite in test/server/platform/database/suite.ts. All writes go
+ * through `commit`. There is no transaction callback, so callers compute MACs before they commit.
  *
- * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
- * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
+ * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id
+ * begins with the prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in
+ * byte order.
  */
 import { CodedError } from '../../../base/errors.ts';
 
@@ -36,7 +37,9 @@ export interface CommitEvent {
   readonly copies?: readonly CommitEvent[];
 }
 
-/** Events in the form in which they wait for numbering: docs/internals/formats/journal-blocks.md, "Batches". */
+/**
+ * Events in the form in which they wait for numbering: docs/internals/formats/journal-blocks.md, "Batches".
+ */
 export interface LogBatch {
   /** PostgreSQL chooses the id itself. SQLite is given one, because it shares the ids with the spool. */
   readonly id?: bigint;
@@ -48,7 +51,10 @@ export interface LogBatch {
 export interface RowState extends RowRef {
   /** 0 if the row must not exist. */
   readonly version: number;
-  /** The row's MAC in base64. Versions restart after a deletion, so only the MAC identifies the row that was read. */
+  /**
+   * The row's MAC in base64. Versions restart after a deletion, so only the MAC identifies the row that was
+   * read.
+   */
   readonly mac?: string | undefined;
 }
 
@@ -78,8 +84,8 @@ export interface AccountUsage extends Amounts {
 }
 
 /**
- * The amounts of some rows of one table. The rows inside a bucket do not name its owner, so their `account` is empty.
- * The entry of the bucket's own row has both names, and all others have an empty `bucket`.
+ * The amounts of some rows of one table. The rows inside a bucket do not name its owner, so their `account`
+ * is empty. The entry of the bucket's own row has both names, and all others have an empty `bucket`.
  */
 export interface LedgerEntry extends AccountUsage {
   readonly bucket: string;
@@ -95,13 +101,13 @@ export interface StoreChange {
   readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
   readonly delete?: readonly RowState[];
   /**
-   * Replaces the MAC of each row that still has the MAC `replaces`. Versions and the change feed stay as they are, so
-   * every cache and the next backup MUST start from scratch.
+   * Replaces the MAC of each row that still has the MAC `replaces`. Versions and the change feed stay as they
+   * are, so every cache and the next backup MUST start from scratch.
    */
   readonly newMacs?: readonly (RowRef & Readonly<Record<'mac' | 'replaces', Uint8Array>>)[];
   /**
-   * Rows that were changed from outside. They stay as they are, but the change feed names them with version 0, so that
-   * caches and the next backup read them again.
+   * Rows that were changed from outside. They stay as they are, but the change feed names them with version
+   * 0, so that caches and the next backup read them again.
    */
   readonly announce?: readonly RowRef[];
   /** The store adds these to its ledger. That has no condition, so it causes no conflict. */
@@ -163,8 +169,8 @@ export interface CutFacts {
 
 export interface StoreCut extends CutFacts {
   /**
-   * Returns the next page of all rows, or of those that changed after the position `since`, with version 0 for a
-   * deleted row. An empty page is the end.
+   * Returns the next page of all rows, or of those that changed after the position `since`, with version 0
+   * for a deleted row. An empty page is the end.
    */
   next(since?: string): Promise<readonly Row[]>;
   ledger(): Promise<readonly LedgerEntry[]>;
@@ -182,35 +188,37 @@ export interface Store {
   count(table: TableName, prefix: string): Promise<number>;
   /** Sums the ledger for one account, or for each. An account without entries is left out. */
   usage(account?: string): Promise<readonly AccountUsage[]>;
-  /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold. */
+  /**
+   * Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold.
+   */
   commit(change: StoreChange): Promise<CommitResult>;
   /**
-   * Returns the change feed after `position` ('0' for the beginning), in commit order. The entries of a commit share
-   * its position and are never split, so the result can exceed `limit`. A commit without rows has no entry. Rejects
-   * with `pruned` if `position` is too old, or is ahead of the feed because an older store was restored. The reader
-   * MUST then drop its cache.
+   * Returns the change feed after `position` ('0' for the beginning), in commit order. The entries of a
+   * commit share its position and are never split, so the result can exceed `limit`. A commit without rows
+   * has no entry. Rejects with `pruned` if `position` is too old, or is ahead of the feed because an older
+   * store was restored. The reader MUST then drop its cache.
    */
   changes(position: string, limit: number): Promise<readonly ChangeEntry[]>;
   /** Returns the position of the last commit. */
   position(): Promise<string>;
   /**
-   * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of the domain
-   * key as well.
+   * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of
+   * the domain key as well.
    */
   erase(): Promise<'erased' | 'pending'>;
   /**
-   * Returns a view of this instant while the store stays in use. It MUST see the writes that were called before it, and
-   * none that are called after it.
+   * Returns a view of this instant while the store stays in use. It MUST see the writes that were called
+   * before it, and none that are called after it.
    */
   cut(): Promise<StoreCut>;
   close(): Promise<void>;
 }
 
 /**
- * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
- * `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
- * `pruned`: see `changes`. `unavailable`: anything else; the change
- * may or may not have been applied, so reread the rows.
+ * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are
+ * damaged. `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
+ * `pruned`: see `changes`. `unavailable`: anything else; the change may or may not have been applied, so
+ * reread the rows.
  */
 export type StoreErrorCode =
   | 'conflict'
@@ -226,7 +234,10 @@ export class StoreError extends CodedError<StoreErrorCode> {
   override readonly name = 'StoreError';
 }
 
-/** PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a setting is wrong. */
+/**
+ * PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a
+ * setting is wrong.
+ */
 export class DatabaseDownError extends StoreError {}
 
 export const isDatabaseDown = (error: unknown): boolean =>

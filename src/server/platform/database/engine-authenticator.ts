@@ -8,7 +8,10 @@ const ROWS = 500;
 /** Half the maximum frame size. A larger row is sent in a message of its own. */
 const BYTES = 512 * 1024;
 
-/** Returns an authenticator that batches the rows of one event loop turn into messages of bounded count and size. */
+/**
+ * Returns an authenticator that batches the rows of one event loop turn into messages of bounded count and
+ * size.
+ */
 export function engineAuthenticator(engine: Engine): LogAuthenticator {
   const macs = new QuestionBatcher(async (rows: readonly MacFacts[]) => {
     const reply = await engine.call('authenticateRows', { rows });

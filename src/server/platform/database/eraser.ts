@@ -13,7 +13,10 @@ export interface Eraser {
   readonly problem: () => string | undefined;
 }
 
-/** An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure is retried. */
+/**
+ * An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure
+ * is retried.
+ */
 export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
   let problem = existsSync(failedPath)
     ? 'it failed before the last restart; see the server’s output'

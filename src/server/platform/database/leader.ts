@@ -1,8 +1,10 @@
 /**
- * One node, the leader, does the background work (docs/internals/decisions/several-nodes.md). Calls never need it.
+ * One node, the leader, does the background work (docs/internals/decisions/several-nodes.md). Calls never
+ * need it.
  *
- * The term is carried by the asynchronous context. Every commit that the work causes therefore requires the term, through
- * whichever object it is made. A leader that was frozen and replaced changes nothing when it thaws.
+ * The term is carried by the asynchronous context. Every commit that the work causes therefore requires the
+ * term, through whichever object it is made. A leader that was frozen and replaced changes nothing when it
+ * thaws.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -18,8 +20,9 @@ export type LeaderWork = (term: Term) => () => MaybePromise<unknown>;
 export interface Leader {
   readonly isLeading: boolean;
   /**
-   * Starts `work` whenever this node becomes the leader, and stops it when the term ends. Once another node leads, the
-   * work's commits reject with StoreError `unavailable`. Returns a function that stops the work for good.
+   * Starts `work` whenever this node becomes the leader, and stops it when the term ends. Once another node
+   * leads, the work's commits reject with StoreError `unavailable`. Returns a function that stops the work
+   * for good.
    */
   whileLeading(work: LeaderWork): () => Promise<void>;
 }
@@ -33,7 +36,10 @@ interface RequiredRow {
 const currentTerm = new AsyncLocalStorage<RequiredRow | undefined>();
 const DEPOSED = 'this node is no longer the leader';
 
-/** Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not affected. */
+/**
+ * Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not
+ * affected.
+ */
 export async function whileHolding(row: RowState, lost: string, work: () => Promise<void>): Promise<void> {
   const held: RequiredRow = { row, lost };
   try {
@@ -43,7 +49,9 @@ export async function whileHolding(row: RowState, lost: string, work: () => Prom
   }
 }
 
-/** Runs `work` without the caller's term. Use it for what the leader's work may start, but every node needs. */
+/**
+ * Runs `work` without the caller's term. Use it for what the leader's work may start, but every node needs.
+ */
 export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, work);
 
 /** Returns a store whose commits require the term in which they are made, if there is one. */

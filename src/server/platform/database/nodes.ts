@@ -1,4 +1,7 @@
-/** The rows by which the nodes of one database know each other and their leader: docs/internals/formats/nodes.md. */
+/**
+ * The rows by which the nodes of one database know each other and their leader:
+ * docs/internals/formats/nodes.md.
+ */
 
 import type { Rows, Stored } from './rows-contract.ts';
 import { scanAll } from './scan-all.ts';
@@ -56,8 +59,8 @@ export const LEASE_MS = 10_000;
 export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - seen < LEASE_MS;
 
 /**
- * Whether a node has started in the place of this one since its last heartbeat: in its data folder, which has one node at
- * a time, or anywhere if as many nodes are alive at `now` as before.
+ * Whether a node has started in the place of this one since its last heartbeat: in its data folder, which has
+ * one node at a time, or anywhere if as many nodes are alive at `now` as before.
  */
 export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[], now: number): boolean {
   const { host, folder, seen, peers = Infinity } = node;
@@ -70,7 +73,9 @@ export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[],
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanAll(rows, nodeTable, ''));
 
-/** Returns the nodes that were alive at the newest heartbeat, which is recent if the caller is a running node. */
+/**
+ * Returns the nodes that were alive at the newest heartbeat, which is recent if the caller is a running node.
+ */
 export async function liveNodes(rows: Rows): Promise<readonly Stored<NodeRecord>[]> {
   const all = await listNodes(rows);
   const newest = all.reduce((time, { value }) => Math.max(time, value.seen), 0);

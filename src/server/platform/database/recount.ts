@@ -1,9 +1,10 @@
 /**
  * Makes the ledger equal the sum over all rows, while other calls and nodes keep committing.
  *
- * The ledger is wrong after rows have changed without a commit: a migration, a restore, an edit from outside. A recount
- * reads rows and ledger from one cut, and commits the difference. Commits after the cut add their own entries, so the
- * difference stays right. It must be added only once, so its commit also replaces the row of `countTable` that the cut had.
+ * The ledger is wrong after rows have changed without a commit: a migration, a restore, an edit from outside.
+ * A recount reads rows and ledger from one cut, and commits the difference. Commits after the cut add their
+ * own entries, so the difference stays right. It must be added only once, so its commit also replaces the row
+ * of `countTable` that the cut had.
  */
 
 import { EntrySums, entryOf } from './charges.ts';
@@ -13,7 +14,10 @@ import { decodeRow } from './row-content.ts';
 import type { Rows, Stored } from './rows-contract.ts';
 import { defineTable, type Table, type Tables, untypedTable } from './table.ts';
 
-/** One row, with the position of the last recount's cut. Every restore leaves it out, so the next start counts again. */
+/**
+ * One row, with the position of the last recount's cut. Every restore leaves it out, so the next start counts
+ * again.
+ */
 export const countTable = defineTable<{ readonly position: string }>({
   ...untypedTable('ledger-count'),
   sinceSchema: 12,
@@ -58,7 +62,10 @@ async function correct({ store, rows, tables }: RecountParts): Promise<readonly 
   return entries;
 }
 
-/** No MAC is checked, because the ledger decides no access. A row that is forged so badly that it has no entry is left out. */
+/**
+ * No MAC is checked, because the ledger decides no access. A row that is forged so badly that it has no entry
+ * is left out.
+ */
 function entryOfStored({ id, content }: Row, table: Table<object> | undefined): LedgerEntry | undefined {
   if (table === undefined || table.charges === 'none') return undefined;
   try {

@@ -1,4 +1,7 @@
-/** Encodes a row's content as canonical JSON in UTF-8. Decoded values are frozen, because the cache shares them. */
+/**
+ * Encodes a row's content as canonical JSON in UTF-8. Decoded values are frozen, because the cache shares
+ * them.
+ */
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row } from './contract.ts';
 import { type MacFacts, RowError, type Stored } from './rows-contract.ts';

@@ -11,8 +11,8 @@ const lockTable = settingTable.as<{ readonly node: string }>();
 const POLL_MS = 100;
 
 /**
- * Runs `work` while this node has the row `id` of table `setting`. The node MUST be sending heartbeats. If they stop,
- * another node takes the row, and the commits of `work` reject with StoreError `unavailable`.
+ * Runs `work` while this node has the row `id` of table `setting`. The node MUST be sending heartbeats. If
+ * they stop, another node takes the row, and the commits of `work` reject with StoreError `unavailable`.
  */
 export async function withRowLock(
   rows: FrontRows,

@@ -10,7 +10,10 @@ export interface SpaceSource {
   reusable(): Promise<number>;
 }
 
-/** Other processes fill the disk too, so a measurement is used only this long, and for this many admitted bytes. */
+/**
+ * Other processes fill the disk too, so a measurement is used only this long, and for this many admitted
+ * bytes.
+ */
 const MEASURE_EVERY_MS = 100;
 const MEASURE_EVERY_BYTES = 256 * 1024;
 
@@ -45,7 +48,9 @@ export class RowSpace {
     return Math.max(0, spaceForRows(this.#free, this.#reusable) - this.#pending - this.#written);
   }
 
-  /** Subtracts bytes from the room until a measurement after `ended` includes them. `ended` MUST NOT reject. */
+  /**
+   * Subtracts bytes from the room until a measurement after `ended` includes them. `ended` MUST NOT reject.
+   */
   take(bytes: number, ended: Promise<unknown>): void {
     this.#pending += bytes;
     this.#reusable = Math.max(0, this.#reusable - bytes);

@@ -1,7 +1,7 @@
 /**
- * Authenticated, cached rows: the part of the store that services use. Every row that affects a decision carries an
- * engine MAC, which is checked when the row is loaded. A row whose MAC does not verify causes RowError and is never
- * skipped.
+ * Authenticated, cached rows: the part of the store that services use. Every row that affects a decision
+ * carries an engine MAC, which is checked when the row is loaded. A row whose MAC does not verify causes
+ * RowError and is never skipped.
  */
 
 import type { KeyObject } from 'node:crypto';
@@ -46,7 +46,10 @@ interface WrittenRow extends RowRef {
   readonly charges: Charges<object> | 'none';
 }
 
-/** Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not exist. */
+/**
+ * Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not
+ * exist.
+ */
 export interface RowsChange {
   readonly expect?: readonly (RowRef & { readonly read: ReadRow | undefined })[];
   readonly expectEmpty?: readonly RowRange[];
@@ -77,7 +80,10 @@ export interface Rows {
   scan<T>(table: ReadTable<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
   count(table: ReadTable<object>, prefix: string): Promise<number>;
-  /** Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before retrying. */
+  /**
+   * Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before
+   * retrying.
+   */
   commit(change: RowsChange): Promise<void>;
 }
 
@@ -95,20 +101,29 @@ export interface RowAuthenticator {
 }
 
 export interface LogAuthenticator extends RowAuthenticator {
-  /** Returns the key with which a writer of the journal authenticates its batches, and then its former key, if any. */
+  /**
+   * Returns the key with which a writer of the journal authenticates its batches, and then its former key, if
+   * any.
+   */
   writerKeys(name: string): Promise<readonly KeyObject[]>;
 }
 
-/** The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have changed. */
+/**
+ * The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have
+ * changed.
+ */
 export type TableChanges = readonly ChangeEntry[] | 'unknown';
 
-/** Keeps state in memory correct while other nodes write. With one server, the feed is not read and nothing is called. */
+/**
+ * Keeps state in memory correct while other nodes write. With one server, the feed is not read and nothing is
+ * called.
+ */
 export interface ChangeFeed {
   /**
-   * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is up to date
-   * by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If it rejects, those calls
-   * fail and the entries are delivered again. A change of a deciding row comes a second time from the journal, with
-   * position 0. Returns a function that removes the listener.
+   * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is
+   * up to date by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If
+   * it rejects, those calls fail and the entries are delivered again. A change of a deciding row comes a
+   * second time from the journal, with position 0. Returns a function that removes the listener.
    */
   watch(
     table: { readonly name: TableName },
@@ -119,8 +134,8 @@ export interface ChangeFeed {
 /** Rows of a front, whose cache stays correct while other fronts write to the same store. */
 export interface FrontRows extends Rows, ChangeFeed {
   /**
-   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position up to which
-   * the cache is correct. Concurrent callers share a read that begins after their calls.
+   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position up
+   * to which the cache is correct. Concurrent callers share a read that begins after their calls.
    */
   refresh(): Promise<string>;
   /** Evicts rows whose changes the feed may have hidden. The next `refresh` calls their listeners. */

@@ -40,11 +40,16 @@ const CACHE_ROWS = 100_000;
 const CACHE_BYTES = 16 * 1024 * 1024;
 /** Entries of the change feed read at once. */
 const FEED = 1000;
-/** This leaves some of PostgreSQL's connections to commits and to reads of single rows, whatever the parties list. */
+/**
+ * This leaves some of PostgreSQL's connections to commits and to reads of single rows, whatever the parties
+ * list.
+ */
 const SCANS_AT_ONCE = 6;
 const ROWS_PER_STEP = 16;
 
-/** Wraps a store with row MACs and a cache. The table `domain` is excluded, because it authenticates itself. */
+/**
+ * Wraps a store with row MACs and a cache. The table `domain` is excluded, because it authenticates itself.
+ */
 export async function openRows(
   store: Store,
   authenticator: RowAuthenticator,
@@ -154,7 +159,8 @@ class AuthenticatedRows implements FrontRows {
         ...(event?.copies && { copies: event.copies }),
       });
     } catch (error) {
-      // After a conflict the cache was out of date; after any other failure the outcome is unknown. Evict the rows.
+      // After a conflict the cache was out of date; after any other failure the outcome is unknown. Evict the
+      // rows.
       for (const { table, id } of written) this.#table(table).commitEnds(id, undefined);
       for (const { table, id } of change.expect ?? []) this.#table(table).forget(id);
       throw error;

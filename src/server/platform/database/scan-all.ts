@@ -4,7 +4,9 @@ import type { Table } from './table.ts';
 
 const PAGE = 500;
 
-/** Yields every row whose id begins with `prefix`, in byte order. It reads page by page, not from a snapshot. */
+/**
+ * Yields every row whose id begins with `prefix`, in byte order. It reads page by page, not from a snapshot.
+ */
 export const scanAll = <T>(
   rows: Pick<Rows, 'scan'>,
   table: Table<T>,

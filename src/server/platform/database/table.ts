@@ -1,6 +1,6 @@
 /**
- * Typed tables. A table object gives reads their row type, and builds every change. A change of an existing row takes
- * the row as it was read, so a commit cannot replace a row that its caller never saw.
+ * Typed tables. A table object gives reads their row type, and builds every change. A change of an existing
+ * row takes the row as it was read, so a commit cannot replace a row that its caller never saw.
  */
 
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
@@ -8,7 +8,10 @@ import type { Binding, TokenKind } from '../../../keys/engine/protocol/binding.t
 import type { IdRange, TableName } from './contract.ts';
 import type { Charges, Rows, RowsChange, Stored } from './rows-contract.ts';
 
-/** The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition holds. */
+/**
+ * The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition
+ * holds.
+ */
 export interface Table<Row> extends TableDefinition<Row> {
   /** Returns this table with another row type, for a table whose ids distinguish several. */
   as<Other extends object>(): Table<Other>;
@@ -30,18 +33,26 @@ export interface Table<Row> extends TableDefinition<Row> {
 
 /** A table whose entries are written with a change of the row that they point to. */
 export interface Index<Row> extends Table<Row>, IndexDefinition<Row> {
-  /** Adds the deletion of entries to `owner`, the change of that row. They need not be read, and MUST never be updated. */
+  /**
+   * Adds the deletion of entries to `owner`, the change of that row. They need not be read, and MUST never be
+   * updated.
+   */
   deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
 }
 
 interface IndexDefinition<Row> extends TableDefinition<Row> {
-  /** After rows were accepted, the index is rebuilt from these. An entry that none of them yields is removed. */
+  /**
+   * After rows were accepted, the index is rebuilt from these. An entry that none of them yields is removed.
+   */
   readonly sources: readonly IndexSource<Row>[];
   /** If this is set, a removed entry keeps its row, with this value. */
   readonly vacant?: Row;
 }
 
-/** An entry that is deleted unread cannot be refunded, so only an index whose entries stay can charge for them. */
+/**
+ * An entry that is deleted unread cannot be refunded, so only an index whose entries stay can charge for
+ * them.
+ */
 type IndexCharges<Row> = { readonly vacant: Row } | { readonly charges: 'none' };
 
 interface IndexSource<Row> {
@@ -58,37 +69,50 @@ export const indexSource = <Owner extends object, Row>(
 /** The kinds of secret that a row can have, always encrypted. */
 export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key';
 
-/** No member is optional, so that a table cannot be left out of backups, resets, rotations or the ledger by accident. */
+/**
+ * No member is optional, so that a table cannot be left out of backups, resets, rotations or the ledger by
+ * accident.
+ */
 export interface TableDefinition<Row> {
   readonly name: TableName;
-  /** The first schema version that has the table. A Lockholm that knows only older ones refuses the database. */
+  /**
+   * The first schema version that has the table. A Lockholm that knows only older ones refuses the database.
+   */
   readonly sinceSchema: number;
-  /** The entry of server/custody/records/inventory.ts for the secret in each row. An encrypted value has a `data-key`. */
+  /**
+   * The entry of server/custody/records/inventory.ts for the secret in each row. An encrypted value has a
+   * `data-key`.
+   */
   readonly secret: RowSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';
   /**
-   * Whether an old, missing or revived row could change who has access, or what a custody report says. The journal then
-   * records each state, and any other is refused: docs/internals/decisions/fresh-rows.md. `except` lists prefixes of ids.
+   * Whether an old, missing or revived row could change who has access, or what a custody report says. The
+   * journal then records each state, and any other is refused: docs/internals/decisions/fresh-rows.md.
+   * `except` lists prefixes of ids.
    */
   readonly isDeciding: boolean | { readonly except: readonly string[] };
   /** What the reset of a `--dev` server does with the rows. */
   readonly onReset: 'clear' | 'keep' | { keeps(row: Stored<Row>): boolean };
   /**
-   * For rows whose member `token` is an engine token in base64, which is rewrapped when the domain key rotates. The
-   * binding is undefined if the row's owner is gone. A data key from KMS is not a token.
+   * For rows whose member `token` is an engine token in base64, which is rewrapped when the domain key
+   * rotates. The binding is undefined if the row's owner is gone. A data key from KMS is not a token.
    */
   readonly token: { binding(row: Stored<Row>, rows: Rows): MaybePromise<Binding | undefined> } | 'none';
   /** The content outside the database that a row refers to. */
   readonly files: { of(row: Row): readonly FileRef[] } | 'none';
   /**
-   * The account that pays for each row in the ledger: docs/internals/decisions/ledger.md. With `none`, a call of a tenant MUST NOT
-   * add more than a few small rows. Rows that an account must not learn of, such as a legal order's, MUST have `none`.
+   * The account that pays for each row in the ledger: docs/internals/decisions/ledger.md. With `none`, a call
+   * of a tenant MUST NOT add more than a few small rows. Rows that an account must not learn of, such as a
+   * legal order's, MUST have `none`.
    */
   readonly charges: Charges<Row> | 'none';
 }
 
-/** Content that is durable before a row names it, and never changes. Await `BackupView.mayRemove` before removing it. */
+/**
+ * Content that is durable before a row names it, and never changes. Await `BackupView.mayRemove` before
+ * removing it.
+ */
 export interface FileRef {
   /** Relative to the data folder. */
   readonly path: string;
@@ -98,11 +122,17 @@ export interface FileRef {
   readonly generation?: string;
   /** The least and most bytes that the whole content can have. A backup takes no others from a bucket. */
   readonly sizes?: { readonly min: number; readonly max: number };
-  /** The content's `Gmac`, which a range MUST have. A backup takes no bytes that differ from it, or from `sha256`. */
+  /**
+   * The content's `Gmac`, which a range MUST have. A backup takes no bytes that differ from it, or from
+   * `sha256`.
+   */
   readonly gmac?: string;
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
-  /** In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks it. */
+  /**
+   * In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks
+   * it.
+   */
   readonly sha256?: string;
 }
 
@@ -135,7 +165,10 @@ export const defineIndex = <Row extends object>(
     }),
 });
 
-/** Returns a table for code that does not interpret its rows. It has the properties of the server's own records. */
+/**
+ * Returns a table for code that does not interpret its rows. It has the properties of the server's own
+ * records.
+ */
 export const untypedTable = (name: TableName): Table<object> =>
   defineTable({
     name,
@@ -156,7 +189,9 @@ export const settingTable = defineTable<object>({
   isDeciding: { except: ['clock-guard', 'init-lock'] },
 });
 
-/** Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array. */
+/**
+ * Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array.
+ */
 export function joinChanges(...changes: readonly (RowsChange | readonly RowsChange[])[]): RowsChange {
   const parts = changes.flat();
   return {

@@ -1,14 +1,16 @@
 /**
- * Guards against a clock that runs ahead, which would destroy keys before their date. A step of more than a day between
- * two readings is a jump. A server that was off for a weekend looks the same, so the guard must end without an operator.
+ * Guards against a clock that runs ahead, which would destroy keys before their date. A step of more than a
+ * day between two readings is a jump. A server that was off for a weekend looks the same, so the guard must
+ * end without an operator.
  *
- * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to seven days
- * that a start finds then only delays the object locks from before it. A longer one, or one that a running process has seen, is no weekend. Object locks
- * and the retention of the journal and of backups then wait for an operator, because a clock that is ahead would end them
- * early. Jumps add up, and setting the clock back ends the doubt. It is stored in a row, so it survives a restart.
+ * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to
+ * seven days that a start finds then only delays the object locks from before it. A longer one, or one that a
+ * running process has seen, is no weekend. Object locks and the retention of the journal and of backups then
+ * wait for an operator, because a clock that is ahead would end them early. Jumps add up, and setting the
+ * clock back ends the doubt. It is stored in a row, so it survives a restart.
  *
- * The last known time is the later of the journal's last entry and the time in the row, so removing the journal does
- * not help. If both are missing, the clock is trusted only in a new store, which has no keys.
+ * The last known time is the later of the journal's last entry and the time in the row, so removing the
+ * journal does not help. If both are missing, the clock is trusted only in a new store, which has no keys.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -33,8 +35,8 @@ type Unconfirmed = Required<Pick<ClockDoubt, 'seen' | 'ahead'>>;
 
 interface GuardRow {
   /**
-   * Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. An older row has
-   * their sum as one jump.
+   * Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. An older
+   * row has their sum as one jump.
    */
   readonly unconfirmed?: readonly Unconfirmed[] | Unconfirmed;
   readonly doubt: ClockDoubt | null;
@@ -81,16 +83,25 @@ const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
 
 export interface ClockGuardOptions {
   readonly rows: Rows;
-  /** Returns the time of the journal's last entry, or 0. It MUST NOT reflect entries that this run has appended. */
+  /**
+   * Returns the time of the journal's last entry, or 0. It MUST NOT reflect entries that this run has
+   * appended.
+   */
   readonly lastTime: () => number;
 }
 
-/** Decides whether a clock reading is safe for destructive work. All times are in milliseconds since the epoch. */
+/**
+ * Decides whether a clock reading is safe for destructive work. All times are in milliseconds since the
+ * epoch.
+ */
 export class ClockGuard {
   readonly #rows: Rows;
   /** The last trusted reading of the clock; 0 if there is none yet. */
   #known: number;
-  /** The most that a trusted reading was ahead of the monotonic clock. A clock that was behind returns to this. */
+  /**
+   * The most that a trusted reading was ahead of the monotonic clock. A clock that was behind returns to
+   * this.
+   */
   #offset: number | undefined;
 
   constructor({ rows, lastTime }: ClockGuardOptions) {
@@ -99,8 +110,8 @@ export class ClockGuard {
   }
 
   /**
-   * Returns undefined if `now`, a reading of the clock, is trusted; the caller MUST then act on that reading alone.
-   * Call it often, because each trusted reading is what the next one is compared with.
+   * Returns undefined if `now`, a reading of the clock, is trusted; the caller MUST then act on that reading
+   * alone. Call it often, because each trusted reading is what the next one is compared with.
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
     return (await this.#update(now)).doubt ?? undefined;
@@ -130,8 +141,9 @@ export class ClockGuard {
   }
 
   /**
-   * Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. For a period that
-   * began at `since`, before an unconfirmed jump, such jumps do not count as time that has passed.
+   * Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. For a
+   * period that began at `since`, before an unconfirmed jump, such jumps do not count as time that has
+   * passed.
    */
   async trustedTime(now: number, since = Infinity): Promise<number> {
     const { doubt, unconfirmed } = await this.#update(now);
@@ -144,8 +156,8 @@ export class ClockGuard {
   }
 
   /**
-   * Records that an operator confirmed `now`, a reading of the server's clock. `commit` is for a caller that commits
-   * its own event with the change.
+   * Records that an operator confirmed `now`, a reading of the server's clock. `commit` is for a caller that
+   * commits its own event with the change.
    */
   async acknowledgeClock(
     now: number,
@@ -155,7 +167,10 @@ export class ClockGuard {
     await commit(guardTable.upsert(ROW_ID, row, { doubt: null, known: now }));
   }
 
-  /** Treats the time from `since` to `now` as if the server had been off, because clients could not reach it. It can be repeated. */
+  /**
+   * Treats the time from `since` to `now` as if the server had been off, because clients could not reach it.
+   * It can be repeated.
+   */
   async recordTimeOff(since: number, now: number): Promise<void> {
     if (now - since <= DAY_MS) return;
     await retryConflicts(async () => {

@@ -1,7 +1,7 @@
 /**
- * Decides which due job starts next. The table is in order of due time, so an account with ten thousand due jobs would
- * delay the deletion of another account's key until all of them have run. Instead, the due jobs are read into one lane
- * for each account and kind, and the lanes take turns.
+ * Decides which due job starts next. The table is in order of due time, so an account with ten thousand due
+ * jobs would delay the deletion of another account's key until all of them have run. Instead, the due jobs
+ * are read into one lane for each account and kind, and the lanes take turns.
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
@@ -15,7 +15,10 @@ const PAGE = 500;
 const LANE_JOBS = 1000;
 /** A long backlog is read again only after some polls, so that it costs this many rows for each poll. */
 const ROWS_PER_POLL = 256;
-/** The polls in between read the newest jobs. A job is committed a little later than it is due, so these reads overlap. */
+/**
+ * The polls in between read the newest jobs. A job is committed a little later than it is due, so these reads
+ * overlap.
+ */
 const OVERLAP_MS = 2000;
 
 /** Yields the jobs of a kind that became due from `since` to `now`, earliest first. */
@@ -32,7 +35,10 @@ export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 
 export class DueJobs {
   readonly #rows: Rows;
   readonly #lanes = new RoundRobin<string>();
-  /** The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found again. */
+  /**
+   * The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found
+   * again.
+   */
   readonly #jobs = new Map<string, Job | undefined>();
   #pollsToSkip = 0;
   #readAt = 0;

@@ -1,6 +1,7 @@
 /**
- * Sends this node's heartbeats, and takes the lead if the leader's have stopped. Only the database's clock is compared
- * with the lease. Safety does not depend on any clock, because the leader's commits require its term (leader.ts).
+ * Sends this node's heartbeats, and takes the lead if the leader's have stopped. Only the database's clock is
+ * compared with the lease. Safety does not depend on any clock, because the leader's commits require its term
+ * (leader.ts).
  */
 
 import { type Clock, DAY_MS } from '../../../base/clock.ts';
@@ -193,7 +194,10 @@ export class Election {
     );
   }
 
-  /** A node that is lost, or has only just stopped, is expected back. Its start must not also count as replacing this one. */
+  /**
+   * A node that is lost, or has only just stopped, is expected back. Its start must not also count as
+   * replacing this one.
+   */
   #countPeers(now: number): number {
     const { nodes, time } = this.#roster;
     const others = nodes.filter(({ id }) => id !== this.#parts.node);
@@ -221,7 +225,10 @@ export class Election {
     return { term, roster: { time, nodes, leader } };
   }
 
-  /** Resolves with true if it has written a new term. The commit conflicts if the leader has sent a heartbeat after all. */
+  /**
+   * Resolves with true if it has written a new term. The commit conflicts if the leader has sent a heartbeat
+   * after all.
+   */
   async #takeOver(term: TermRow | undefined): Promise<boolean> {
     const { rows, node } = this.#parts;
     const { leader } = this.#roster;
@@ -233,7 +240,10 @@ export class Election {
     );
   }
 
-  /** This node cannot lead until its earlier work has stopped, and its heartbeats would keep the others from leading. */
+  /**
+   * This node cannot lead until its earlier work has stopped, and its heartbeats would keep the others from
+   * leading.
+   */
   async #resign(term: TermRow | undefined): Promise<void> {
     const { rows, node } = this.#parts;
     if (term?.value.node === node)

@@ -1,6 +1,6 @@
 /**
- * The lease of one runner on one job. It writes the job's row one change at a time. On a version conflict, another
- * runner has taken the job: the lease is lost, and `signal` aborts the handler.
+ * The lease of one runner on one job. It writes the job's row one change at a time. On a version conflict,
+ * another runner has taken the job: the lease is lost, and `signal` aborts the handler.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -21,7 +21,9 @@ export interface LeaseOptions {
 
 /** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
 export class JobLease {
-  /** Whether the last run never gave its lease back, because its process ended or it could no longer commit. */
+  /**
+   * Whether the last run never gave its lease back, because its process ended or it could no longer commit.
+   */
   readonly hasJustCrashed: boolean;
   readonly #options: LeaseOptions;
   readonly #abort = new AbortController();

@@ -1,6 +1,6 @@
 /**
- * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come first in
- * a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
+ * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come
+ * first in a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -19,8 +19,8 @@ export interface JobRequest {
   readonly due: number;
   readonly payload: JsonObject;
   /**
-   * The account that pays for the row in the ledger. Set it if a tenant can pile up such jobs for a long time. The jobs
-   * of a legal order MUST NOT have it, because the account's usage would reveal them.
+   * The account that pays for the row in the ledger. Set it if a tenant can pile up such jobs for a long
+   * time. The jobs of a legal order MUST NOT have it, because the account's usage would reveal them.
    */
   readonly payer?: string;
 }
@@ -53,7 +53,8 @@ const KIND = /^[a-z][a-z0-9-]{0,62}$/;
 const DUE_DIGITS = 15;
 
 /**
- * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at least once.
+ * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at
+ * least once.
  */
 export function schedule({ id, kind, due, payload, payer }: JobRequest): RowsChange {
   return putJob(due, {
@@ -91,7 +92,10 @@ export function putJob(at: number, value: JobRecord): RowsChange {
 /** Returns the prefix for scanning the jobs of one kind, earliest first. */
 export const kindPrefix = (kind: string): string => `${kind}/`;
 
-/** Returns an id that sorts before the jobs of a kind that are due at `at` or later, and after all earlier ones. */
+/**
+ * Returns an id that sorts before the jobs of a kind that are due at `at` or later, and after all earlier
+ * ones.
+ */
 export const idBefore = (kind: string, at: number): string => `${kindPrefix(kind)}${sortable(at)}`;
 
 /** Extracts the due time from a row id, in milliseconds since the epoch. */
@@ -103,7 +107,10 @@ export const dueTimeOf = (rowId: string): number => {
 /** The longest pause before a job is tried again, in milliseconds. */
 export const MAX_PAUSE_MS = 3_600_000;
 
-/** Whether a job of a kind should have run by `now`. One that waits for a retry has a later id, but keeps its `due`. */
+/**
+ * Whether a job of a kind should have run by `now`. One that waits for a retry has a later id, but keeps its
+ * `due`.
+ */
 export async function hasOverdueJob(rows: Rows, kind: string, now: number): Promise<boolean> {
   for await (const { id, value } of scanPages((page) => rows.scan(jobTable, kindPrefix(kind), page), 16)) {
     if (value.due <= now) return true;

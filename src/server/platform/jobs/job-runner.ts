@@ -1,6 +1,6 @@
 /**
- * Runs durable jobs when they are due: at least once, one run of a job at a time, and again after a failure or a
- * restart. Handlers MUST be idempotent, and MUST check whether their work is still wanted.
+ * Runs durable jobs when they are due: at least once, one run of a job at a time, and again after a failure
+ * or a restart. Handlers MUST be idempotent, and MUST check whether their work is still wanted.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -21,7 +21,8 @@ export interface JobContext {
   /** The progress of an earlier run; null in the first. */
   readonly cursor: Json;
   /**
-   * The clock reading at which the job was found due. A destructive handler MUST use only this time (clock-guard.ts).
+   * The clock reading at which the job was found due. A destructive handler MUST use only this time
+   * (clock-guard.ts).
    */
   readonly now: number;
   /** Aborts when the runner stops or has lost the job. The handler should then throw soon. */
@@ -32,11 +33,14 @@ export interface JobContext {
 
 export interface JobHandler {
   /**
-   * Whether the job cannot be undone. Such a job pauses after a jump of the clock, and until the backup repository has
-   * answered. With `needs-trust`, it waits only for the clock, but for as long as that is in doubt.
+   * Whether the job cannot be undone. Such a job pauses after a jump of the clock, and until the backup
+   * repository has answered. With `needs-trust`, it waits only for the clock, but for as long as that is in
+   * doubt.
    */
   readonly destructive: boolean | 'needs-trust';
-  /** If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others. */
+  /**
+   * If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others.
+   */
   readonly isSerial?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
 }
@@ -48,7 +52,10 @@ export interface JobRunnerOptions {
   readonly handlers: Readonly<Record<string, JobHandler>>;
   readonly guard: ClockGuard;
   readonly log: Log;
-  /** Unique among running processes, and the same after a restart, so that a runner resumes its own jobs at once. */
+  /**
+   * Unique among running processes, and the same after a restart, so that a runner resumes its own jobs at
+   * once.
+   */
   readonly owner: string;
   /** Jobs whose payload names a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
@@ -64,13 +71,17 @@ export interface JobRunnerOptions {
 const retryAfter = exponentialBackoff(1000, MAX_PAUSE_MS);
 
 /**
- * A job can kill its process, for example by using too much memory. Resumed at once, it would do so in a loop, and no call
- * would be served. A kill, a power cut or a lost term leaves the same trace, so a job resumes at once this often, and then waits.
+ * A job can kill its process, for example by using too much memory. Resumed at once, it would do so in a
+ * loop, and no call would be served. A kill, a power cut or a lost term leaves the same trace, so a job
+ * resumes at once this often, and then waits.
  */
 const INNOCENT_CRASHES = 2;
 const pauseAfterCrashes = exponentialBackoff(30_000, MAX_PAUSE_MS);
 
-/** Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an hour. */
+/**
+ * Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an
+ * hour.
+ */
 export class JobRunner {
   readonly #options: JobRunnerOptions & { readonly leaseMs: number };
   readonly #pollMs: number;
@@ -163,7 +174,9 @@ export class JobRunner {
     return destructive === 'needs-trust' || (destructive === true && now < pausedUntil(this.#doubt));
   }
 
-  /** The job was read at an earlier poll, so the clock is checked again. One account never gets the last slot. */
+  /**
+   * The job was read at an earlier poll, so the clock is checked again. One account never gets the last slot.
+   */
   #canStart({ id, value: { kind, payload } }: Stored<JobRecord>, now: number): boolean {
     if (dueTimeOf(id) > now || this.#isHeld(kind, now)) return false;
     const running = [...this.#running.values()].map(({ lease }) => lease.record);
@@ -173,7 +186,8 @@ export class JobRunner {
   }
 
   #isAvailable({ id, value: { lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {
-    // The jobs that ran beside the guilty one have its count. They run one at a time, so that the innocent ones finish.
+    // The jobs that ran beside the guilty one have its count. They run one at a time, so that the innocent
+    // ones finish.
     if (
       crashes > INNOCENT_CRASHES &&
       this.#running.values().some((one) => one.lease.crashes > INNOCENT_CRASHES)

@@ -15,8 +15,8 @@ type Buildable<Deps> = Pick<
   Partial<Pick<ServiceDefinition, 'atLimit'>>;
 
 /**
- * Builds every operation of the model. Throws if a row contradicts the model, so that the server does not start. With
- * `refusedWhere`, such as "Without a bucket", every operation is unsupported.
+ * Builds every operation of the model. Throws if a row contradicts the model, so that the server does not
+ * start. With `refusedWhere`, such as "Without a bucket", every operation is unsupported.
  */
 export function buildService<Deps>(
   definition: Buildable<Deps>,

@@ -27,7 +27,10 @@ interface Generated {
   readonly KeyMaterialId?: string;
 }
 
-/** A value that is encrypted under a data key of its own, for a row: docs/internals/formats/encrypted-value.md. */
+/**
+ * A value that is encrypted under a data key of its own, for a row:
+ * docs/internals/formats/encrypted-value.md.
+ */
 export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
   readonly format: 1;
   /** The data key as KMS encrypted it, in base64. */
@@ -39,13 +42,18 @@ export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'
 /** Besides names that begin with `aws:`, AWS's services use these. */
 const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
 
-/** Whether the context is that of a service's data key. A legal order refuses to decrypt such a ciphertext. */
+/**
+ * Whether the context is that of a service's data key. A legal order refuses to decrypt such a ciphertext.
+ */
 export const isServiceContext = (context: EncryptionContext): boolean =>
   Object.keys(context).some((name) => name.startsWith('aws:') || SERVICE_NAMES.includes(name));
 
 const NO_AAD = Buffer.alloc(0);
 
-/** Calls KMS on behalf of a service's caller, in the Region of the call, so that the caller's permissions apply. */
+/**
+ * Calls KMS on behalf of a service's caller, in the Region of the call, so that the caller's permissions
+ * apply.
+ */
 export class DataKeys {
   readonly #invoke: InvokeKms;
 
@@ -81,7 +89,10 @@ export class DataKeys {
     return (opened as { readonly Plaintext: Uint8Array }).Plaintext;
   }
 
-  /** Encrypts a small value. `context` MUST identify the resource, so that the value is useless in another row. */
+  /**
+   * Encrypts a small value. `context` MUST identify the resource, so that the value is useless in another
+   * row.
+   */
   async encrypt(
     call: CallFacts,
     key: string,

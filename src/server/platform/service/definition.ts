@@ -1,6 +1,7 @@
 /**
- * What a service declares about itself. No member is optional, so an omission is a type error. A definition is static,
- * because the generators and the commands read it without a server. See docs/internals/adding-a-service.md.
+ * What a service declares about itself. No member is optional, so an omission is a type error. A definition
+ * is static, because the generators and the commands read it without a server. See
+ * docs/internals/adding-a-service.md.
  */
 
 import type { AtLimit, FaultNames, Service } from '../../../base/aws/call.ts';
@@ -37,19 +38,28 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly resources: readonly ResourceType<object>[];
   /** The other operations of the model fail as unsupported. */
   readonly operations: readonly OperationRow<Deps>[];
-  /** What each action gives its caller. The custody report counts an omitted action as control of the account. */
+  /**
+   * What each action gives its caller. The custody report counts an omitted action as control of the account.
+   */
   readonly effects: Effects;
   /**
-   * The operations that may add to an account at its limit, because it needs them to use, revoke or delete what it has.
-   * Those whose names begin with a verb of removal, such as `Delete`, are `allowed` by default, and all others `refused`.
-   * Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows only the calls of other services.
+   * The operations that may add to an account at its limit, because it needs them to use, revoke or delete
+   * what it has. Those whose names begin with a verb of removal, such as `Delete`, are `allowed` by default,
+   * and all others `refused`. Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows
+   * only the calls of other services.
    */
   readonly atLimit: Readonly<Record<string, AtLimit | 'internal'>>;
-  /** The operations that the console's listener serves. Only GetObject may return content: docs/internals/decisions/console.md. */
+  /**
+   * The operations that the console's listener serves. Only GetObject may return content:
+   * docs/internals/decisions/console.md.
+   */
   readonly inConsole: 'all' | readonly string[];
   /** Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';
-  /** Loads the service's sections of init files. Import them dynamically, because their schemas are slow to load. */
+  /**
+   * Loads the service's sections of init files. Import them dynamically, because their schemas are slow to
+   * load.
+   */
   readonly init: (() => Promise<readonly InitSection[]>) | 'none';
 }
 
@@ -70,7 +80,10 @@ export interface ServiceContent<Started> {
   free(table: Table<object>, deleted: readonly Stored<object>[], started: Started): void;
 }
 
-/** Defines a service, and infers its types from `operations` and `start`. An operation without an effect is a type error. */
+/**
+ * Defines a service, and infers its types from `operations` and `start`. An operation without an effect is a
+ * type error.
+ */
 export const defineService = <Deps, Started extends Deps, Name extends string>(
   definition: ServiceDefinition<Deps, Started> & {
     readonly operations: readonly { readonly name: Name }[];

@@ -4,7 +4,9 @@ import type { Call } from '../../../base/aws/call.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { DataKeys } from './data-keys.ts';
 
-/** The key without which an item cannot be read. The order decides from it whether the item can be produced. */
+/**
+ * The key without which an item cannot be read. The order decides from it whether the item can be produced.
+ */
 export type Protection =
   | { readonly by: 'kms'; readonly keyArn: string; readonly materialId: string }
   /** A key of the service's own, as under SSE-S3, or no key at all. */
@@ -32,8 +34,8 @@ export interface OrderAccess {
 }
 
 /**
- * `Started` is the result of the service's `start`. Notice of an order may be delayed, so neither method may leave a
- * trace that the tenant can see: no row, no event and no call through the service's own `dataKeys`.
+ * `Started` is the result of the service's `start`. Notice of an order may be delayed, so neither method may
+ * leave a trace that the tenant can see: no row, no event and no call through the service's own `dataKeys`.
  */
 export interface Disclosure<Row, Started = unknown> {
   /** Lists the items whose names begin with `prefix`. It MUST NOT use a KMS key. */
@@ -43,8 +45,9 @@ export interface Disclosure<Row, Started = unknown> {
     started: Started,
   ): AsyncIterable<DisclosureItem> | Iterable<DisclosureItem>;
   /**
-   * Yields exactly `item.size` bytes of content, and never a key. A chunk MUST NOT be reused once it is yielded. Throws
-   * ItemGone if that version no longer exists, or ItemDamaged. Errors of `dataKeys` MUST pass unchanged.
+   * Yields exactly `item.size` bytes of content, and never a key. A chunk MUST NOT be reused once it is
+   * yielded. Throws ItemGone if that version no longer exists, or ItemDamaged. Errors of `dataKeys` MUST pass
+   * unchanged.
    */
   read(
     resource: Stored<Row>,
@@ -54,7 +57,10 @@ export interface Disclosure<Row, Started = unknown> {
   ): AsyncIterable<Uint8Array>;
 }
 
-/** The statement that an authority gets instead of content. A changed program could produce what is only `refused`. */
+/**
+ * The statement that an authority gets instead of content. A changed program could produce what is only
+ * `refused`.
+ */
 export type Withholding = { readonly kind: 'refused' | 'impossible'; readonly reason: string };
 
 /** The item yields a statement. Any other error fails the order's job, which then runs again. */

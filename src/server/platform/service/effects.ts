@@ -1,4 +1,7 @@
-/** Defines what each action gives its caller, for the custody report (docs/internals/decisions/custody-reach.md). */
+/**
+ * Defines what each action gives its caller, for the custody report
+ * (docs/internals/decisions/custody-reach.md).
+ */
 import type { OperationRow } from './operation.ts';
 
 export type Effect =

@@ -49,7 +49,10 @@ export interface EventsOf<Name extends string> {
   commit(change: RowsChange, event: ServiceEvent<Name>): Promise<void>;
 }
 
-/** Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the event. */
+/**
+ * Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the
+ * event.
+ */
 export function serviceEvents(
   source: string,
   { encodeEvent, rows, ledger, journal, clock }: ServiceEventParts,

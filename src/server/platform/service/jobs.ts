@@ -4,7 +4,9 @@ import type { JsonObject } from '../../../base/text/json.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import { type JobHandler, schedule } from '../jobs/job-runner.ts';
 
-/** Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch. */
+/**
+ * Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch.
+ */
 export const schedulerOf =
   <Jobs>() =>
   <Kind extends keyof Jobs & string>(

@@ -7,7 +7,9 @@ import type { RowsChange } from '../database/rows-contract.ts';
 
 export type ServiceCall = Call<RowsChange>;
 
-/** An operation whose types have been checked and erased, so that all operations of a service fit one list. */
+/**
+ * An operation whose types have been checked and erased, so that all operations of a service fit one list.
+ */
 export interface OperationRow<Deps, Member extends string = string> {
   readonly name: string;
   readonly readOnly: boolean;
@@ -28,9 +30,9 @@ export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, '
 export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];
 
 /**
- * Returns what a call must be authorised for; resolvers.ts has the usual ones. `resolved` is called only after
- * authorisation, so it may reveal that a resource is missing. The event names the resources of `journalled`, by default
- * those of all targets.
+ * Returns what a call must be authorised for; resolvers.ts has the usual ones. `resolved` is called only
+ * after authorisation, so it may reveal that a resource is missing. The event names the resources of
+ * `journalled`, by default those of all targets.
  */
 export type Resolver<Input, Found, Deps> = (
   input: Input,

@@ -64,13 +64,17 @@ export interface SharedPlatform {
   wakeJobs(): void;
   /** Runs `work` on every node, once all services have started and a restored server is promoted. */
   onReady(work: () => void): void;
-  /** Runs background work on the leader, from the same moment until the server stops. Jobs run there already. */
+  /**
+   * Runs background work on the leader, from the same moment until the server stops. Jobs run there already.
+   */
   whileLeading(work: LeaderWork): void;
 }
 
 /** The parts that a node needs because other nodes use its database. */
 export interface Peers {
-  /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
+  /**
+   * Resolves when the cache reflects every commit before this call. Each call and each job begins with it.
+   */
   readonly catchUp: () => Promise<unknown>;
   /** Returns the space that is left in the database, as measured within the last seconds. */
   readonly databaseSpace: () => FreeSpace;
@@ -79,18 +83,21 @@ export interface Peers {
 /** What services must respect so that backups and restores are exact. */
 export interface BackupView {
   /**
-   * Call it when no row names some content any more. It resolves when backups no longer need that content, or with
-   * false if the server is stopping or may be behind its repository; the content MUST then stay.
+   * Call it when no row names some content any more. It resolves when backups no longer need that content, or
+   * with false if the server is stopping or may be behind its repository; the content MUST then stay.
    */
   readonly mayRemove: () => Promise<boolean>;
   /**
-   * Resolves with false if there is a repository, and it has not answered since this server began to lead. It may then have
-   * a later state, in which a deletion was cancelled, so timers MUST NOT destroy anything.
+   * Resolves with false if there is a repository, and it has not answered since this server began to lead. It
+   * may then have a later state, in which a deletion was cancelled, so timers MUST NOT destroy anything.
    */
   readonly isCompared: () => Promise<boolean>;
   /** Returns the row ids of the key material that no response may use yet, or undefined if there is none. */
   readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
-  /** Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by `payload.account`. */
+  /**
+   * Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by
+   * `payload.account`.
+   */
   readonly isSuspended: (account: string) => boolean;
   /** A restored server MUST NOT change anything outside its data folder until it is promoted. */
   readonly isDrill: () => boolean;
@@ -150,7 +157,9 @@ export interface ServiceSettings {
   readonly tlsCert: string | null;
   /** The Regions to serve. An empty list means all. */
   readonly regions: readonly Region[];
-  /** `s3://BUCKET/PREFIX` if the content of objects is in a bucket. See `BucketSettings` for the next four. */
+  /**
+   * `s3://BUCKET/PREFIX` if the content of objects is in a bucket. See `BucketSettings` for the next four.
+   */
   readonly objects: string | null;
   readonly objectsEndpoint: string | null;
   readonly objectsRegion: string;

@@ -1,9 +1,13 @@
 /**
- * A problem is a condition that needs the operator. Health checks, `lockholm status`, the metric `lockholm_problem`, the
- * alert rules and docs/reference/alerts.md all derive from the problems that subsystems declare.
+ * A problem is a condition that needs the operator. Health checks, `lockholm status`, the metric
+ * `lockholm_problem`, the alert rules and docs/reference/alerts.md all derive from the problems that
+ * subsystems declare.
  */
 
-/** The most urgent comes first. `unready` and `degraded` appear in health checks, and their alerts are critical. */
+/**
+ * The most urgent comes first. `unready` and `degraded` appear in health checks, and their alerts are
+ * critical.
+ */
 export const problemLevels = ['unready', 'degraded', 'critical', 'warning'] as const;
 
 export interface ProblemText {
@@ -16,9 +20,9 @@ export interface ProblemText {
 }
 
 /**
- * `detect` returns what it observed, or undefined if the problem is absent. That may name tenants and paths, except at
- * level `unready`, where health checks show it. Any client can request a health check, so the detectors of the first two
- * levels get no stored state, and MUST only read memory.
+ * `detect` returns what it observed, or undefined if the problem is absent. That may name tenants and paths,
+ * except at level `unready`, where health checks show it. Any client can request a health check, so the
+ * detectors of the first two levels get no stored state, and MUST only read memory.
  */
 type Detector<Started, State> =
   | { readonly level: 'unready' | 'degraded'; detect(started: Started): string | undefined }
@@ -28,7 +32,10 @@ type Detector<Started, State> =
     };
 
 export interface Problems<Started = unknown, State = unknown> {
-  /** Reads what the detectors need from the database or from another process. Until it succeeds, they get undefined. */
+  /**
+   * Reads what the detectors need from the database or from another process. Until it succeeds, they get
+   * undefined.
+   */
   read(started: Started): Promise<State>;
   /** Within a level, the most urgent comes first. */
   readonly kinds: Readonly<Record<string, ProblemText & Detector<Started, State>>>;

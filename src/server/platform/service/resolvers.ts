@@ -61,8 +61,8 @@ export const anyCaller: Resolver<unknown, null, unknown> = (_input, { account },
 });
 
 /**
- * For an operation on the resource whose name or ARN is in `member`. `run` receives its row. A resource of another
- * account is found only by its ARN, and only if its type has policies.
+ * For an operation on the resource whose name or ARN is in `member`. `run` receives its row. A resource of
+ * another account is found only by its ARN, and only if its type has policies.
  */
 export const existing =
   <Row, Member extends string>(
@@ -85,13 +85,16 @@ export const existing =
   };
 
 interface NewResource<Row> extends Readonly<Record<'id' | 'name' | 'arn', string>> {
-  /** The row that already has the name. The call was then authorised with its tags and policy, so it may replace it. */
+  /**
+   * The row that already has the name. The call was then authorised with its tags and policy, so it may
+   * replace it.
+   */
   readonly found: Stored<Row> | undefined;
 }
 
 /**
- * For an operation that creates a resource, named by an input member or by a function that generates an id. With tags,
- * the caller also needs permission to tag.
+ * For an operation that creates a resource, named by an input member or by a function that generates an id.
+ * With tags, the caller also needs permission to tag.
  */
 export const created =
   <Row, Member extends string = never>(

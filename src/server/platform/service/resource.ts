@@ -1,4 +1,7 @@
-/** Resource types. Authorisation, the tagging API and the custody report find a service's resources through them. */
+/**
+ * Resource types. Authorisation, the tagging API and the custody report find a service's resources through
+ * them.
+ */
 
 import type { AccountRegion } from '../../../base/ids.ts';
 import { accountRegionPrefix, parseAccountId, parseRegion } from '../../../base/ids.ts';
@@ -22,7 +25,10 @@ export interface ResourceType<Row> {
   arn(scope: AccountRegion, name: string): string;
   nameOf(row: Stored<Row>): ResourceName;
   find(rows: Rows, name: ResourceName): Promise<Stored<Row> | undefined>;
-  /** Lists in order of names, and returns fewer than `limit` only at the end. Entries without a row are skipped. */
+  /**
+   * Lists in order of names, and returns fewer than `limit` only at the end. Entries without a row are
+   * skipped.
+   */
   list(
     rows: Rows,
     scope: AccountRegion,
@@ -35,11 +41,16 @@ export interface ResourceType<Row> {
   readonly policy: { of(row: Row): string | undefined } | 'none';
   /** The KMS keys whose data keys encrypt the resource. They make it a subject of the custody report. */
   readonly encryptedUnder: { of(row: Row): readonly Pick<KmsDataKey, 'keyArn' | 'materialId'>[] } | 'none';
-  /** How a legal order produces the resource's content. `withheld` is the sentence that the authority gets instead. */
+  /**
+   * How a legal order produces the resource's content. `withheld` is the sentence that the authority gets
+   * instead.
+   */
   readonly disclosure: Disclosure<Row> | { readonly withheld: string; readonly isImpossible?: true };
 }
 
-/** The tagging API changes tags with the service's own operations, so that their permissions and rules apply. */
+/**
+ * The tagging API changes tags with the service's own operations, so that their permissions and rules apply.
+ */
 export interface TagAccess<Row> {
   /** The permission to tag, such as `kms:TagResource`. */
   readonly action: string;
@@ -71,7 +82,10 @@ export const regionalResource = <Row>(
   },
 });
 
-/** Returns undefined unless `arn` is of this type. `scope` supplies the account and Region if its ARNs have none. */
+/**
+ * Returns undefined unless `arn` is of this type. `scope` supplies the account and Region if its ARNs have
+ * none.
+ */
 export function parseResourceArn(
   type: Pick<ResourceType<object>, 'arn'>,
   arn: string,

@@ -1,4 +1,7 @@
-/** Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that changed. */
+/**
+ * Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that
+ * changed.
+ */
 import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -55,7 +58,10 @@ export function encodeServerEvent(
   });
 }
 
-/** Calls `commit`, which must write the rows and the event in one transaction, and resolves when the journal has it. */
+/**
+ * Calls `commit`, which must write the rows and the event in one transaction, and resolves when the journal
+ * has it.
+ */
 export async function commitWithEvent(
   { journal }: EventParts,
   event: EncodedEvent,

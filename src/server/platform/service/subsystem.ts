@@ -1,7 +1,8 @@
 /**
- * A subsystem is a part of the front that owns its tables and its work: each service, the log, the seal, backup and legal
- * orders. The server derives its tables, its job handlers, the operator's API and its alerts from these definitions, so
- * adding one of those touches only the folder that it belongs to. No member is optional, so an omission is a type error.
+ * A subsystem is a part of the front that owns its tables and its work: each service, the log, the seal,
+ * backup and legal orders. The server derives its tables, its job handlers, the operator's API and its alerts
+ * from these definitions, so adding one of those touches only the folder that it belongs to. No member is
+ * optional, so an omission is a type error.
  */
 
 import type { Table } from '../database/table.ts';
@@ -9,7 +10,10 @@ import type { JobHandler } from '../jobs/job-runner.ts';
 import type { OperatorOperation } from './operator/operation.ts';
 import type { Problems } from './problems.ts';
 
-/** A definition is static, because the generators read it without a server. `Started` is its state in a running front. */
+/**
+ * A definition is static, because the generators read it without a server. `Started` is its state in a
+ * running front.
+ */
 export interface Subsystem<Started = unknown> {
   /** The server refuses to write to a table that is not listed. */
   readonly tables: readonly Table<object>[];

@@ -38,7 +38,9 @@ export interface DomainParts extends EventParts {
   readonly engine: Engine;
   readonly journal: Journal & RecordingJournal;
   readonly log: Log;
-  /** Whether the server runs with `--dev`. If so, it refuses a data folder that was created without `--dev`. */
+  /**
+   * Whether the server runs with `--dev`. If so, it refuses a data folder that was created without `--dev`.
+   */
   readonly dev?: boolean;
 }
 
@@ -72,7 +74,10 @@ export type StateReason =
 
 const SAVE_POLL_MS = 1000;
 
-/** The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch too. */
+/**
+ * The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch
+ * too.
+ */
 const epochTable = settingTable.as<{ readonly epoch: number }>();
 const EPOCH_ROW = 'domain-epoch';
 
@@ -105,8 +110,8 @@ export class Domain {
   }
 
   /**
-   * Loads the stored state, or creates the first one in a new store. Row MACs can be verified afterwards. Writes
-   * nothing to the journal. Rejects with DomainError.
+   * Loads the stored state, or creates the first one in a new store. Row MACs can be verified afterwards.
+   * Writes nothing to the journal. Rejects with DomainError.
    */
   async load(): Promise<void> {
     const stored = (await readState(this.#parts.store)) ?? (await this.#createUnlessRaced());
@@ -116,9 +121,9 @@ export class Domain {
   }
 
   /**
-   * Detects a rollback of the store: rejects with DomainError if the state is older than the last one in the journal,
-   * or conflicts with it. Call it after `load`, once the journal is open. If `restored` is set, the rollback is
-   * deliberate, and the state is rotated to an epoch after the journal's last.
+   * Detects a rollback of the store: rejects with DomainError if the state is older than the last one in the
+   * journal, or conflicts with it. Call it after `load`, once the journal is open. If `restored` is set, the
+   * rollback is deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
     const recorded = await this.#recorded.read();
@@ -133,7 +138,10 @@ export class Domain {
     this.#stopSaving = repeat(SAVE_POLL_MS, this.#saveRecorded);
   }
 
-  /** The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until it is loaded. */
+  /**
+   * The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until
+   * it is loaded.
+   */
   watchEpoch(rows: FrontRows): () => void {
     return rows.watch(epochTable, async (changes) => {
       if (changes === 'unknown' || changes.some(({ id }) => id === EPOCH_ROW))
@@ -155,14 +163,16 @@ export class Domain {
   }
 
   /**
-   * Rereads the stored state, loads it if it changed, and returns whether it did. Another front may have changed it, or
-   * the outcome of this front's own commit may be unknown.
+   * Rereads the stored state, loads it if it changed, and returns whether it did. Another front may have
+   * changed it, or the outcome of this front's own commit may be unknown.
    */
   refresh(): Promise<boolean> {
     return this.#changes.run(() => this.#refreshNow());
   }
 
-  /** Loads the state into an engine that lacks it. Call it with the hello reply of each new engine connection. */
+  /**
+   * Loads the state into an engine that lacks it. Call it with the hello reply of each new engine connection.
+   */
   engineOpened(lane: Lane, hello: ReplyOf<'hello'>): void {
     const inForce = this.#inForce;
     if (lane !== 'slow' || inForce === undefined || hello.epoch >= inForce.epoch) return;
@@ -177,7 +187,9 @@ export class Domain {
     return this.#changes.run(() => this.#rotate('rotated', 0));
   }
 
-  /** Drops all domain keys except `current`, which must be the current key. No token may still use the others. */
+  /**
+   * Drops all domain keys except `current`, which must be the current key. No token may still use the others.
+   */
   retire(current: number): Promise<DomainFacts> {
     return this.#changes.run(async () => {
       if (this.inForce.currentKey !== current) throw new Error('the domain key was rotated meanwhile');
@@ -194,7 +206,9 @@ export class Domain {
     });
   }
 
-  /** Seals the serial number of the custodians' rules, so that a removal or rollback of their row is detected. */
+  /**
+   * Seals the serial number of the custodians' rules, so that a removal or rollback of their row is detected.
+   */
   sealRules(serial: number): Promise<DomainFacts> {
     return this.#changes.run(async () => {
       if (serial <= this.inForce.rulesSerial) return this.inForce;
@@ -235,7 +249,9 @@ export class Domain {
     }
   }
 
-  /** Creates and stores the first state. `start` journals it, like any stored state that the journal lacks. */
+  /**
+   * Creates and stores the first state. `start` journals it, like any stored state that the journal lacks.
+   */
   async #create(): Promise<StoredState> {
     const { engine, store } = this.#parts;
     const { blob, epoch } = await engine.call('createDomain', { dev: this.#parts.dev === true });
@@ -296,14 +312,17 @@ export class Domain {
   }
 
   /**
-   * Journals a state before this front uses it. The journal may lack it because another front wrote it, the outcome of
-   * a commit was unknown, or the journal is new. Also used to repeat an entry for retention.
+   * Journals a state before this front uses it. The journal may lack it because another front wrote it, the
+   * outcome of a commit was unknown, or the journal is new. Also used to repeat an entry for retention.
    */
   async #record(stored: StoredState, reason: StateReason): Promise<void> {
     await this.#parts.journal.append(this.#event(reason, stored));
   }
 
-  /** Loads a state into the engine, and checks the row's epoch against the sealed one, because the row has no MAC. */
+  /**
+   * Loads a state into the engine, and checks the row's epoch against the sealed one, because the row has no
+   * MAC.
+   */
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
@@ -338,7 +357,10 @@ export class Domain {
     });
   }
 
-  /** The state has changed already, and the next start retries. So this rejects only if other nodes may depend on the row. */
+  /**
+   * The state has changed already, and the next start retries. So this rejects only if other nodes may depend
+   * on the row.
+   */
   async #saveEpoch(isRequired = false): Promise<void> {
     const rows = this.#rows;
     const { epoch } = this.inForce;

@@ -4,9 +4,10 @@ import { CodedError } from '../../../base/errors.ts';
 import type { EngineError } from '../../../keys/engine/protocol/messages.ts';
 
 /**
- * `stale`: the state is older than the one in the journal or the engines. `lost`: the journal records a state, but the
- * store has none. `wrong-seal`: the state is sealed under another root key. `altered`: the row's epoch differs from the
- * sealed one. `not-dev`: `--dev` was given for a data folder that was created without it.
+ * `stale`: the state is older than the one in the journal or the engines. `lost`: the journal records a
+ * state, but the store has none. `wrong-seal`: the state is sealed under another root key. `altered`: the
+ * row's epoch differs from the sealed one. `not-dev`: `--dev` was given for a data folder that was created
+ * without it.
  */
 export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'not-dev';
 
@@ -36,7 +37,10 @@ export const lostState = (): DomainError =>
       `taken away, and a new one could read nothing of what was encrypted. ${RESTORE}`,
   );
 
-/** The error for `--dev` on a regular data folder, whose data would be exposed because no signature is checked. */
+/**
+ * The error for `--dev` on a regular data folder, whose data would be exposed because no signature is
+ * checked.
+ */
 export const notDev = (): DomainError =>
   new DomainError(
     'not-dev',
@@ -64,7 +68,9 @@ export const JOURNAL_LOST =
   'could not be detected at this start. If you have the audit log files, stop the server and put them back; ' +
   'else find out who removed them. Deletions wait if the clock cannot be trusted without it (lockholm status)';
 
-/** Converts an engine's refusal of a state to an error that says what to do. Returns other errors unchanged. */
+/**
+ * Converts an engine's refusal of a state to an error that says what to do. Returns other errors unchanged.
+ */
 export function stateRefused(error: EngineError): Error {
   if (error.code === 'stale-domain')
     return new DomainError(

@@ -1,6 +1,7 @@
 /**
- * Finds the last domain state in the journal: its epoch and hash. It has a snapshot of its own, so that a start never
- * waits for the views. An older snapshot only causes more reading, so a rolled-back store cannot hide newer epochs.
+ * Finds the last domain state in the journal: its epoch and hash. It has a snapshot of its own, so that a
+ * start never waits for the views. An older snapshot only causes more reading, so a rolled-back store cannot
+ * hide newer epochs.
  */
 import { JournalError, type ServerJournal } from '../../platform/audit/contract.ts';
 import type { Reducer } from '../../platform/audit/follower/fold.ts';
@@ -65,8 +66,9 @@ export class RecordedStates {
   }
 
   /**
-   * Lets retention proceed, and keeps a start fast. A store that is put back brings an old snapshot, so the journal always
-   * keeps an entry of the state. `recordAgain` MUST append one. The first node that finds this work due does it.
+   * Lets retention proceed, and keeps a start fast. A store that is put back brings an old snapshot, so the
+   * journal always keeps an entry of the state. `recordAgain` MUST append one. The first node that finds this
+   * work due does it.
    */
   async keepUp(recordAgain: () => Promise<void>): Promise<void> {
     const journal = this.#journal;

@@ -1,6 +1,7 @@
 /**
- * Re-encrypts, page by page, each stored token that is under an older domain key. Rows are written by compare-and-set,
- * so concurrent changes are not lost. A row inserted behind the cursor already uses the current key (token-guard.ts).
+ * Re-encrypts, page by page, each stored token that is under an older domain key. Rows are written by
+ * compare-and-set, so concurrent changes are not lost. A row inserted behind the cursor already uses the
+ * current key (token-guard.ts).
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -42,7 +43,8 @@ const PAGE = 100;
 const MAX_TRIES = 50;
 
 /**
- * Re-encrypts one page and returns the next cursor, or undefined at the end. Rejects with TokenError for a bad token.
+ * Re-encrypts one page and returns the next cursor, or undefined at the end. Rejects with TokenError for a
+ * bad token.
  */
 export async function rewrapPage(
   cursor: RewrapCursor,
@@ -67,7 +69,8 @@ export async function rewrapPage(
       };
     } catch (error) {
       if (!isRowError(error) || (limit === 1 && !isConflict(error)) || tries === MAX_TRIES) throw error;
-      // A row of the page was changed in the meantime, or is damaged. Halve the page, to skip the row or find it.
+      // A row of the page was changed in the meantime, or is damaged. Halve the page, to skip the row or find
+      // it.
       limit = Math.ceil(limit / 2);
     }
   }

@@ -1,4 +1,7 @@
-/** Starts a rotation when the domain key reaches its maximum age, or when an earlier rotation left old keys behind. */
+/**
+ * Starts a rotation when the domain key reaches its maximum age, or when an earlier rotation left old keys
+ * behind.
+ */
 import { DAY_MS } from '../../../base/clock.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
@@ -12,8 +15,8 @@ export interface ScheduleParts extends EventParts {
   readonly rows: Rows;
   readonly log: Log;
   /**
-   * The age at which the domain key is replaced; 0: only on command. It is read at each check, because a reload can
-   * change it.
+   * The age at which the domain key is replaced; 0: only on command. It is read at each check, because a
+   * reload can change it.
    */
   readonly rotationDays: number;
 }

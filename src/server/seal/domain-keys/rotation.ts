@@ -1,7 +1,7 @@
 /**
- * The durable job that rotates the domain key. It creates a new key, re-encrypts every token, drops the older keys and
- * erases the old tokens. It resumes after an interruption. Tokens stay usable throughout, because an older key is kept
- * while any stored or in-flight token needs it.
+ * The durable job that rotates the domain key. It creates a new key, re-encrypts every token, drops the older
+ * keys and erases the old tokens. It resumes after an interruption. Tokens stay usable throughout, because an
+ * older key is kept while any stored or in-flight token needs it.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -27,8 +27,8 @@ export interface RotationParts {
   /** Makes deleted rows unrecoverable from the store. */
   readonly erase: () => Promise<void>;
   /**
-   * How long a call may keep using a token after reading it, in milliseconds. It must not be shorter than the deadline
-   * of the engine's client. Default: 15,000.
+   * How long a call may keep using a token after reading it, in milliseconds. It must not be shorter than the
+   * deadline of the engine's client. Default: 15,000.
    */
   readonly settleMs?: number;
 }
@@ -43,7 +43,9 @@ interface Progress extends RewrapCursor {
   readonly target: number;
 }
 
-/** Returns the change that schedules a rotation. The job creates a new key only if `fromKey` is still current. */
+/**
+ * Returns the change that schedules a rotation. The job creates a new key only if `fromKey` is still current.
+ */
 export const scheduleRotation = (now: number, fromKey: number): RowsChange =>
   schedule({ id: 'domain', kind: ROTATION_JOB, due: now, payload: { fromKey } });
 

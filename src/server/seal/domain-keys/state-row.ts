@@ -1,4 +1,7 @@
-/** The one row of table `domain`: the sealed domain state and its epoch. docs/internals/formats/domain-state.md, "Row". */
+/**
+ * The one row of table `domain`: the sealed domain state and its epoch.
+ * docs/internals/formats/domain-state.md, "Row".
+ */
 
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';

@@ -1,8 +1,8 @@
 /**
- * Keeps tokens under an outdated domain key out of the store. A token could be created just before a rotation and
- * committed after the rotation has scanned its table; retiring the old key would then destroy it. So each commit of a
- * token requires an unchanged domain state. A token under an older key causes a conflict, and the retried call creates
- * a new token.
+ * Keeps tokens under an outdated domain key out of the store. A token could be created just before a rotation
+ * and committed after the rotation has scanned its table; retiring the old key would then destroy it. So each
+ * commit of a token requires an unchanged domain state. A token under an older key causes a conflict, and the
+ * retried call creates a new token.
  */
 
 import { domainKeyOf } from '../../../keys/engine/protocol/token-header.ts';
@@ -26,7 +26,9 @@ export interface GuardedDomain {
   refresh(): Promise<unknown>;
 }
 
-/** Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`. */
+/**
+ * Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`.
+ */
 export function guardTokens(store: Store, domain: GuardedDomain, { tableNamed }: Tables): Store {
   return withCommit(store, (change) => {
     // This looks at every row, so a write to a table that is not listed is always refused.
@@ -55,8 +57,8 @@ async function commitTokens(
 }
 
 /**
- * Whether the row keeps its token. A concurrent re-encryption of the token then fails, because the row has a new
- * version.
+ * Whether the row keeps its token. A concurrent re-encryption of the token then fails, because the row has a
+ * new version.
  */
 async function isUnchanged(store: Store, row: Row): Promise<boolean> {
   const before = await store.get(row.table, row.id);

@@ -1,6 +1,6 @@
 /**
- * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
- * file on each host of the cluster (docs/internals/formats/hsm-store.md, "Backup").
+ * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an
+ * encrypted file on each host of the cluster (docs/internals/formats/hsm-store.md, "Backup").
  */
 
 import type { BackupState, ClusterMode, Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -18,7 +18,9 @@ export interface BackupContent {
   /** Hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
-  /** When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup. */
+  /**
+   * When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup.
+   */
   readonly completed?: number;
   /** Whether the server's seal opens the backup, because the HSM was unattended. */
   readonly hostOpens: boolean;
@@ -62,8 +64,8 @@ export interface BackupRecord extends AccountRegion {
   /** As in its cluster. If absent, the server's own machine has the file. */
   readonly elsewhere?: string;
   /**
-   * The other machines that may have a file of it; `elsewhere` if absent. A machine is listed before it writes the
-   * file, and until it has erased it, which can be after the backup is DELETED.
+   * The other machines that may have a file of it; `elsewhere` if absent. A machine is listed before it
+   * writes the file, and until it has erased it, which can be after the backup is DELETED.
    */
   readonly machines?: readonly string[];
   /** The device that holds the cluster's keys. The backup has only their labels, and the PIN. */
@@ -71,10 +73,15 @@ export interface BackupRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
-  /** Set in a copy, which has `created` and `clusterId` of its source, but is not among that cluster's backups. */
+  /**
+   * Set in a copy, which has `created` and `clusterId` of its source, but is not among that cluster's
+   * backups.
+   */
   readonly source?: BackupSource;
   readonly policy?: BackupPolicy;
-  /** The other accounts that created a cluster from it. They stay after the policy or the backup is deleted. */
+  /**
+   * The other accounts that created a cluster from it. They stay after the policy or the backup is deleted.
+   */
   readonly restoredBy?: readonly AccountId[];
 }
 
@@ -100,7 +107,9 @@ export type StoredBackup = Stored<BackupRecord>;
 export const backupRowId = (accountRegion: AccountRegion, id: string): string =>
   accountRegionPrefix(accountRegion) + id;
 
-/** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
+/**
+ * Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read.
+ */
 export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsChange =>
   hsmBackupTable.update(stored, value);
 

@@ -53,7 +53,10 @@ export function requireReady({ value }: StoredBackup): BackupRecord {
   );
 }
 
-/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+/**
+ * Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or
+ * deleted.
+ */
 export function requireBackup(found: StoredBackup | undefined, id: string): StoredBackup {
   if (found === undefined || found.value.state === 'DELETED') throw noBackup(id);
   return found;

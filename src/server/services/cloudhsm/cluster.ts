@@ -1,6 +1,6 @@
 /**
- * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has the
- * desired state; the reported state of each HSM is in keys/hsm-host/hosts.ts.
+ * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has
+ * the desired state; the reported state of each HSM is in keys/hsm-host/hosts.ts.
  */
 
 import type { ClusterMode, Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -38,8 +38,8 @@ export interface HsmRecord {
   /** The backup that it is restored from. */
   readonly backupId?: string;
   /**
-   * When the HSM was first found locked, in milliseconds since the epoch; null while it is unlocked. Until then its
-   * memory had the cluster's keys, which the custody report shows.
+   * When the HSM was first found locked, in milliseconds since the epoch; null while it is unlocked. Until
+   * then its memory had the cluster's keys, which the custody report shows.
    */
   readonly lockedSince?: number | null;
   /** The tampering that the HSM reported; null once it has verified its files again. */
@@ -63,9 +63,14 @@ export interface HsmRecord {
 /** A machine other than the server's. */
 export interface MachineRecord {
   readonly id: string;
-  /** Every name that the settings have had for it, the latest last. Declared facts refer to it by these names. */
+  /**
+   * Every name that the settings have had for it, the latest last. Declared facts refer to it by these names.
+   */
   readonly names: readonly string[];
-  /** For a tenant's machine, its `added` when it got the cluster's first HSM. No later addition counts for the cluster. */
+  /**
+   * For a tenant's machine, its `added` when it got the cluster's first HSM. No later addition counts for the
+   * cluster.
+   */
   readonly added?: number;
 }
 
@@ -114,15 +119,21 @@ export interface ClusterRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
   readonly hsms: readonly HsmRecord[];
-  /** HSMs that were deleted while their machine could not be reached. They are erased if it comes back, unless given up. */
+  /**
+   * HSMs that were deleted while their machine could not be reached. They are erased if it comes back, unless
+   * given up.
+   */
   readonly lost?: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;
-  /** Some exports may never be known: the last HSM was removed before all were recorded, or a restore lost a record. */
+  /**
+   * Some exports may never be known: the last HSM was removed before all were recorded, or a restore lost a
+   * record.
+   */
   readonly unheard?: boolean;
   /**
-   * A limit has ended a reading of its exports, so they count as unknown whenever they cannot be read in full. It stays
-   * set, because a tenant's machine could otherwise cause commits without end.
+   * A limit has ended a reading of its exports, so they count as unknown whenever they cannot be read in
+   * full. It stays set, because a tenant's machine could otherwise cause commits without end.
    */
   readonly wasCutShort?: boolean;
   /** When the next daily backup is due; set since the activation. */
@@ -168,7 +179,9 @@ export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
 export const clusterRowId = (accountRegion: AccountRegion, id: string): string =>
   accountRegionPrefix(accountRegion) + id;
 
-/** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
+/**
+ * Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read.
+ */
 export const replaceCluster = (stored: StoredCluster, value: ClusterRecord): RowsChange =>
   clusterTable.update(stored, value);
 

@@ -10,8 +10,8 @@ import { clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
 /**
- * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
- * Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
+ * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones
+ * conflict. Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
@@ -69,7 +69,10 @@ export interface Counted {
   readonly change: RowsChange;
 }
 
-/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+/**
+ * Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or
+ * deleted.
+ */
 export function requireCluster(found: StoredCluster | undefined, id: string): StoredCluster {
   if (found === undefined || found.value.state === 'DELETED')
     throw resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);

@@ -30,7 +30,9 @@ export interface HsmEntry {
   readonly serves: boolean;
   /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
   readonly identity: string;
-  /** The fingerprint of the cluster key that its certificate must be under; undefined while that is not known. */
+  /**
+   * The fingerprint of the cluster key that its certificate must be under; undefined while that is not known.
+   */
   readonly clusterKey?: string | undefined;
   /** The certificates that it must have now; undefined before the cluster is initialized. */
   readonly certification?: Certification | undefined;
@@ -56,7 +58,10 @@ export interface ClusterEntry extends AccountRegion {
   readonly lost: readonly string[];
 }
 
-/** A read-only view of the clusters that are not deleted, combining their rows with the live status of their HSMs. */
+/**
+ * A read-only view of the clusters that are not deleted, combining their rows with the live status of their
+ * HSMs.
+ */
 export class ClusterDirectory {
   readonly #parts: CloudHsm;
   constructor(parts: CloudHsm) {

@@ -1,4 +1,6 @@
-/** The errors that CloudHSM v2 operations throw. Errors common to all services are in `server/platform/api/`. */
+/**
+ * The errors that CloudHSM v2 operations throw. Errors common to all services are in `server/platform/api/`.
+ */
 import { ServiceError } from '../../../base/errors.ts';
 
 const error = (code: string) => (message: string) => new ServiceError(code, message);

@@ -4,8 +4,8 @@ import type { JsonObject } from '../../../base/text/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 
 /**
- * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys were
- * exported from the HSMs, or unwrapped into them. `RecordAuditHead`: the end of an HSM's audit log.
+ * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys
+ * were exported from the HSMs, or unwrapped into them. `RecordAuditHead`: the end of an HSM's audit log.
  */
 export type ClusterEventName =
   | 'CreateCluster'

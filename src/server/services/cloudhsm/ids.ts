@@ -1,4 +1,6 @@
-/** CloudHSM v2 ids in the formats of its service model: `<kind>-[2-7a-zA-Z]{11,16}`, or `eni-` and hex digits. */
+/**
+ * CloudHSM v2 ids in the formats of its service model: `<kind>-[2-7a-zA-Z]{11,16}`, or `eni-` and hex digits.
+ */
 import { createHash, randomUUID } from 'node:crypto';
 import { type AccountRegion, PARTITION } from '../../../base/ids.ts';
 

@@ -48,8 +48,8 @@ export const backupResource = regionalResource({
 });
 
 /**
- * For an operation on the policy of the backup that ResourceArn names. A policy can allow no such operation, so other
- * accounts are always refused.
+ * For an operation on the policy of the backup that ResourceArn names. A policy can allow no such operation,
+ * so other accounts are always refused.
  */
 export const policyOwner: Resolver<
   { readonly ResourceArn?: string | undefined },

@@ -4,10 +4,15 @@ import { SECRETS_TAG, type SecretsLocation, secretsLocations } from '../../../ba
 import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
 import { tagError } from './errors.ts';
 
-/** When each value was last stated, in milliseconds since the epoch. None is ever removed, because copies may remain. */
+/**
+ * When each value was last stated, in milliseconds since the epoch. None is ever removed, because copies may
+ * remain.
+ */
 export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
 
-/** Returns the change that new tags make to a cluster. Throws CloudHsmTagException for an unknown location. */
+/**
+ * Returns the change that new tags make to a cluster. Throws CloudHsmTagException for an unknown location.
+ */
 export function recordSecretsTag(
   tags: readonly Tag[],
   now: number,

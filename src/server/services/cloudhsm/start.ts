@@ -38,7 +38,10 @@ export interface CloudHsmParts {
   readonly log: ClusterLog;
 }
 
-/** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
+/**
+ * Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no
+ * HSM.
+ */
 export function bindCloudHsm({
   rows,
   ledger,

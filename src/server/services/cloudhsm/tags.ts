@@ -12,7 +12,10 @@ import { limitExceeded, tagError } from './errors.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/use/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
-/** The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a security group. */
+/**
+ * The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a
+ * security group.
+ */
 export const CLIENT_NETWORKS_TAG = 'lockholm:client-networks';
 const OWN = 'lockholm:';
 
@@ -25,7 +28,9 @@ export const requireValidTags = tagValidator<Tag>(
   ],
 );
 
-/** Returns the mode that a new cluster's tags select, if any. Throws CloudHsmTagException for an unknown mode. */
+/**
+ * Returns the mode that a new cluster's tags select, if any. Throws CloudHsmTagException for an unknown mode.
+ */
 export function chosenMode(tags: readonly Tag[]): Mode | undefined {
   const chosen = tags.find(({ Key }) => Key === MODE_TAG)?.Value;
   if (chosen === undefined) return undefined;
@@ -48,7 +53,10 @@ export function requireValidNetworks(tags: readonly Tag[]): void {
   );
 }
 
-/** Returns the client networks; empty if all are allowed. A malformed one, stored by an earlier version, admits no client. */
+/**
+ * Returns the client networks; empty if all are allowed. A malformed one, stored by an earlier version,
+ * admits no client.
+ */
 export const clientNetworksOf = (tags: readonly Tag[]): readonly string[] =>
   statedNetworks(tags).map((network) => (isNetwork(network) ? network : '0.0.0.0'));
 
@@ -65,7 +73,9 @@ export function requireNoReservedTags(keys: readonly string[]): void {
     );
 }
 
-/** Adds or overwrites tags, keeping their order. Throws CloudHsmResourceLimitExceededException above 50 tags. */
+/**
+ * Adds or overwrites tags, keeping their order. Throws CloudHsmResourceLimitExceededException above 50 tags.
+ */
 export const mergeTags = tagMerger<Tag>(
   ({ Key }) => Key,
   () => limitExceeded(`A resource has at most ${MAX_TAGS} tags.`),

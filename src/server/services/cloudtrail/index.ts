@@ -1,4 +1,7 @@
-/** CloudTrail's event history, read from the journal. There are no trails, because every call is always journalled. */
+/**
+ * CloudTrail's event history, read from the journal. There are no trails, because every call is always
+ * journalled.
+ */
 
 import * as model from '../../../base/aws/shapes/cloudtrail.ts';
 import { ServiceError } from '../../../base/errors.ts';

@@ -1,4 +1,6 @@
-/** Searches an account's log, one bounded page at a time: docs/internals/decisions/tenant-proofs.md#searching. */
+/**
+ * Searches an account's log, one bounded page at a time: docs/internals/decisions/tenant-proofs.md#searching.
+ */
 
 import { makePageToken, parsePageToken } from '../../../base/aws/paging.ts';
 import type {
@@ -48,7 +50,10 @@ export class LogSearch {
     this.#log = log;
   }
 
-  /** Returns up to `limit` results of `select`, which returns undefined to skip an event. Rejects like `visit`. */
+  /**
+   * Returns up to `limit` results of `select`, which returns undefined to skip an event. Rejects like
+   * `visit`.
+   */
   async list<T>(
     account: AccountId,
     request: SearchRequest,
@@ -68,7 +73,10 @@ export class LogSearch {
     return { Events, ...tokens };
   }
 
-  /** Visits one page. Rejects with InvalidTimeRangeException, InvalidNextTokenException or ThrottlingException. */
+  /**
+   * Visits one page. Rejects with InvalidTimeRangeException, InvalidNextTokenException or
+   * ThrottlingException.
+   */
   async visit(account: AccountId, request: SearchRequest, visitor: Visitor): Promise<SearchResult> {
     await this.#log.catchUp();
     const { size } = this.#log;

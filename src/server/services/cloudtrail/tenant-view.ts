@@ -1,4 +1,7 @@
-/** The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's view. */
+/**
+ * The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's
+ * view.
+ */
 
 import type { LogEntry } from '../../../base/aws/shapes/lockholm.ts';
 import { accountInArn } from '../../../base/ids.ts';
@@ -17,14 +20,17 @@ export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   if (name === 'CallsThrottled') return withoutThrottledResources(event);
   // One action of the operator can concern several accounts, and each has a copy of the whole event.
   if (type === 'LockholmEvent') return withoutForeignResources(event, undefined);
-  // A refused call would reveal that another account's key or role exists, and which key an alias names. Only an
-  // authorised call is shared with the owner.
+  // A refused call would reveal that another account's key or role exists, and which key an alias names. Only
+  // an authorised call is shared with the owner.
   if (errorCode !== undefined && shared === undefined)
     return withoutForeignResources(event, event.body?.requestParameters);
   return event;
 }
 
-/** Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at all. */
+/**
+ * Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at
+ * all.
+ */
 export function hashedView(entry: JournalEntry): LogEntry {
   const own = isOwnEvent(entry) && !isDigest(entry) ? parseEvent(entry) : undefined;
   const isShown = entry.body.length > 0 && (own === undefined || tenantView(own) === own);

@@ -57,7 +57,9 @@ export function creationFailure(error: unknown): never {
   return keyFailure(error);
 }
 
-/** Returns a handler for the volume host's errors. Another call may have completed or deleted the snapshot. */
+/**
+ * Returns a handler for the volume host's errors. Another call may have completed or deleted the snapshot.
+ */
 export const hostFailure =
   (id: string) =>
   (error: unknown): never => {

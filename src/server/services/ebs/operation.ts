@@ -7,7 +7,10 @@ import { operationsOf, type Resolver, type ServiceCall } from '../../platform/se
 import { contextOf, type Ec2, findSnapshot, GIB, type SnapshotRecord, snapshotTarget } from '../ec2/index.ts';
 import { invalid, keyFailure, noSuchSnapshot } from './errors.ts';
 
-/** The operations run on EC2's platform, so KMS sees them as calls via EC2, which the policy of `aws/ebs` requires. */
+/**
+ * The operations run on EC2's platform, so KMS sees them as calls via EC2, which the policy of `aws/ebs`
+ * requires.
+ */
 export const operation = operationsOf<typeof model, Ec2>();
 
 const states = {
@@ -43,7 +46,10 @@ export function requireIndex({ size }: SnapshotRecord, index: number): void {
   if (index >= count) throw invalid('INVALID_BLOCK', `The block index must be less than ${count}.`);
 }
 
-/** Decrypts the data key as the caller, if there is one. It is never cached, so a disabled key stops the next call. */
+/**
+ * Decrypts the data key as the caller, if there is one. It is never cached, so a disabled key stops the next
+ * call.
+ */
 export async function withDataKey<T>(
   { dataKeys }: Ec2,
   call: ServiceCall,

@@ -1,4 +1,6 @@
-/** Block tokens and page tokens. They catch a client's mistakes, and give no access: every call is authorised. */
+/**
+ * Block tokens and page tokens. They catch a client's mistakes, and give no access: every call is authorised.
+ */
 
 import type { ListSnapshotBlocksRequest } from '../../../base/aws/shapes/ebs.ts';
 import { DAY_MS } from '../../../base/clock.ts';

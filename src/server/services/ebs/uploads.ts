@@ -33,7 +33,10 @@ export const blockRowId = (snapshotRow: string, index: number): string =>
 
 export const blocksOf = (rows: Rows, snapshotRow: string) => scanAll(rows, blockTable, `${snapshotRow}/`);
 
-/** Encrypts or decrypts a checksum in base64, which would confirm a guess of the plaintext. A salt MUST NOT be reused. */
+/**
+ * Encrypts or decrypts a checksum in base64, which would confirm a guess of the plaintext. A salt MUST NOT be
+ * reused.
+ */
 export function maskChecksum(key: Uint8Array | undefined, salt: string, checksum: string): string {
   if (key === undefined) return checksum;
   const mask = deriveBlocks(key, 'lockholm/snapshot-checksum/1', Buffer.from(salt), 1);

@@ -64,7 +64,10 @@ export class Attachments {
     return this.#failures;
   }
 
-  /** Returns a test of whether a volume cannot be served. Only the leader knows its failures, so a node asks the host. */
+  /**
+   * Returns a test of whether a volume cannot be served. Only the leader knows its failures, so a node asks
+   * the host.
+   */
   async findImpaired(): Promise<(volume: VolumeRecord) => boolean> {
     const { volumeHost, peers } = this.#platform;
     if (peers === undefined) return ({ id }) => this.#failures.has(id);
@@ -85,13 +88,19 @@ export class Attachments {
     };
   }
 
-  /** Makes this node export nothing until `resume`. Resolves when none of its requests can still begin an export. */
+  /**
+   * Makes this node export nothing until `resume`. Resolves when none of its requests can still begin an
+   * export.
+   */
   async pause(): Promise<void> {
     this.#isPaused = true;
     await Promise.allSettled(this.#exporting);
   }
 
-  /** Ends all exports, so that no volume changes. Every node MUST have paused. The attachments stay in the rows. */
+  /**
+   * Ends all exports, so that no volume changes. Every node MUST have paused. The attachments stay in the
+   * rows.
+   */
   async disconnect(): Promise<void> {
     const { rows, volumeHost } = this.#platform;
     const isDue = async (): Promise<boolean> => {
@@ -108,8 +117,8 @@ export class Attachments {
   }
 
   /**
-   * Rejects if the account cannot have another attachment. Commit a row for the slot with the attachment, and then
-   * dispose of the result. Two nodes that chose the same slot conflict, so the limit holds across nodes.
+   * Rejects if the account cannot have another attachment. Commit a row for the slot with the attachment, and
+   * then dispose of the result. Two nodes that chose the same slot conflict, so the limit holds across nodes.
    */
   async reserve(account: string): Promise<Disposable & { readonly slot: string }> {
     const { rows } = this.#platform;
@@ -129,8 +138,8 @@ export class Attachments {
   }
 
   /**
-   * Exports a committed attachment, unless it is exported already. Returns its address. With `term`, it rejects once
-   * another node leads.
+   * Exports a committed attachment, unless it is exported already. Returns its address. With `term`, it
+   * rejects once another node leads.
    */
   async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
@@ -182,15 +191,18 @@ export class Attachments {
   }
 
   /**
-   * Replaces the data key of an unencrypted volume, so that a copy of the database does not open the live volume. No
-   * table has this name, so the MAC is stored nowhere.
+   * Replaces the data key of an unencrypted volume, so that a copy of the database does not open the live
+   * volume. No table has this name, so the MAC is stored nowhere.
    */
   async #secretOf({ id }: Attachment): Promise<Uint8Array> {
     const rows = [{ table: 'attachment-secret', id, version: 1, content: new Uint8Array() }];
     return assertDefined((await this.#platform.engine.call('authenticateRows', { rows })).macs[0], 'MAC');
   }
 
-  /** Commits a change and completes it. If that fails or the server stops, a job completes it and reports errors. */
+  /**
+   * Commits a change and completes it. If that fails or the server stops, a job completes it and reports
+   * errors.
+   */
   async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
     await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS)));
     await this.settle(volume).catch(() => undefined);
@@ -238,8 +250,10 @@ export class Attachments {
     });
   }
 
-  /** Exports the attachments that the host lacks, and ends those that no row has. It retries until all are exported.
-   * On a node that does not lead, it does nothing. */
+  /**
+   * Exports the attachments that the host lacks, and ends those that no row has. It retries until all are
+   * exported. On a node that does not lead, it does nothing.
+   */
   readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
     clearTimeout(this.#timer);
     const term = this.#term;
@@ -257,7 +271,8 @@ export class Attachments {
   async #compare(term: Term): Promise<boolean> {
     const { rows, volumeHost, peers } = this.#platform;
     if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
-    // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a stale export.
+    // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a
+    // stale export.
     const unclaimed = new Set(
       (await volumeHost.call('status', {})).attachments.map(({ attachment }) => attachment),
     );
@@ -265,7 +280,8 @@ export class Attachments {
     const missing = new Set<string>();
     for await (const { value } of scanAll(rows, volumeTable, '')) {
       if (value.attachment?.state !== 'attached') continue;
-      // A rotation of the seal changes the pre-shared keys of an unencrypted volume, and the host outlasts it.
+      // A rotation of the seal changes the pre-shared keys of an unencrypted volume, and the host outlasts
+      // it.
       if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
       missing.add(value.id);
       await this.#reattach(value, value.attachment, term);

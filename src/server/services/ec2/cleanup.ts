@@ -1,4 +1,7 @@
-/** Ensures that each image and grant belongs to a row or to a job that removes it: docs/internals/decisions/volumes.md. */
+/**
+ * Ensures that each image and grant belongs to a row or to a job that removes it:
+ * docs/internals/decisions/volumes.md.
+ */
 import type { Caller } from '../../../base/aws/call.ts';
 import { type AccountRegion, assertDefined } from '../../../base/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
@@ -87,7 +90,9 @@ export class Undo implements AsyncDisposable {
     this.#jobs.push({ id, holdings, cancel: jobTable.delete(job) });
   }
 
-  /** Brings forward the jobs that were not cancelled. If that fails, they still run at their first due time. */
+  /**
+   * Brings forward the jobs that were not cancelled. If that fails, they still run at their first due time.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     const { rows, clock } = this.#platform;
     await Promise.allSettled(

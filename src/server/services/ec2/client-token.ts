@@ -1,4 +1,6 @@
-/** Makes CreateVolume and StartSnapshot idempotent for a day (EC2 developer guide, "Ensuring idempotency"). */
+/**
+ * Makes CreateVolume and StartSnapshot idempotent for a day (EC2 developer guide, "Ensuring idempotency").
+ */
 import { hash } from 'node:crypto';
 import { DAY_MS } from '../../../base/clock.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -10,8 +12,8 @@ import { rowId } from './resources.ts';
 import { requestTable } from './tables.ts';
 
 /**
- * Returns the id that an `earlier` call with this token created, or else the `change` that MUST be committed with the
- * new resource `id`. Rejects with the code `mismatch` if the earlier call had other parameters.
+ * Returns the id that an `earlier` call with this token created, or else the `change` that MUST be committed
+ * with the new resource `id`. Rejects with the code `mismatch` if the earlier call had other parameters.
  */
 export async function claimToken(
   rows: Rows,

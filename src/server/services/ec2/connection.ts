@@ -31,15 +31,17 @@ const onVolume: OnVolume = async ({ VolumeId }, call, { ec2 }, action) => {
   };
 };
 
-/** The operation's own action is authorised against the volume alone, which is the first target of attaching. */
+/**
+ * The operation's own action is authorised against the volume alone, which is the first target of attaching.
+ */
 const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
   const { resolved, targets } = await onAttachment(input, call, ec2, 'ec2:AttachVolume');
   return { resolved, targets: [...targets.slice(0, 1).map((volume) => ({ ...volume, action })), ...targets] };
 };
 
 /**
- * The pre-shared key gives access to the plaintext of a volume that another machine may be using. So the caller needs
- * this action as well as every permission that attaching needs.
+ * The pre-shared key gives access to the plaintext of a volume that another machine may be using. So the
+ * caller needs this action as well as every permission that attaching needs.
  */
 export const getVolumeConnection = operation('GetVolumeConnection', {
   on: onConnection,
@@ -83,7 +85,9 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
   },
 });
 
-/** Ends the key and the connections of one holder. A job completes that if the volume host cannot be reached. */
+/**
+ * Ends the key and the connections of one holder. A job completes that if the volume host cannot be reached.
+ */
 export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
   on: onVolume,
   accepts: 'all',

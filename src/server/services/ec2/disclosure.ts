@@ -32,7 +32,8 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
         Buffer.from(dataKey.wrapped, 'base64'),
         contextOf(dataKey),
       ));
-    // A clone shows one moment of a volume that is in use. The job, which tenants cannot see, removes it after a crash.
+    // A clone shows one moment of a volume that is in use. The job, which tenants cannot see, removes it
+    // after a crash.
     const id = DISCLOSURE_PREFIX + randomUUID();
     try {
       await rows.commit(release(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));

@@ -51,7 +51,10 @@ export async function listDisks(rows: Pick<Rows, 'scan'>, prefix = ''): Promise<
   return found;
 }
 
-/** Finds a volume or snapshot by its id, its ARN or `ACCOUNT/REGION/ID`. A name without an account needs a scan. */
+/**
+ * Finds a volume or snapshot by its id, its ARN or `ACCOUNT/REGION/ID`. A name without an account needs a
+ * scan.
+ */
 export async function findDisk(rows: Rows, name: string): Promise<Disk | undefined> {
   const id = name.slice(name.lastIndexOf('/') + 1);
   if (!isWellFormed('vol', id) && !isWellFormed('snap', id)) return undefined;

@@ -43,15 +43,19 @@ export async function mayReplaceHost(rows: Rows, id: string): Promise<boolean> {
   return isGivenUp(host) && !host?.value.givenUp?.includes(id);
 }
 
-/** Returns the change that records where a restore has put the volumes. The id of a server's own folder is empty. */
+/**
+ * Returns the change that records where a restore has put the volumes. The id of a server's own folder is
+ * empty.
+ */
 export async function replaceHost(rows: Rows, id: string): Promise<RowsChange> {
   const stored = await rows.get(hostTable, ROW_ID);
   return stored || id ? hostTable.upsert(ROW_ID, stored, { names: [], ...stored?.value, id }) : {};
 }
 
 /**
- * Records the host before it gets any key, for the custody report. Rejects with VolumeError `refused` for another host than
- * the recorded one, which would confirm the removal or detachment of volumes that it does not have.
+ * Records the host before it gets any key, for the custody report. Rejects with VolumeError `refused` for
+ * another host than the recorded one, which would confirm the removal or detachment of volumes that it does
+ * not have.
  */
 export const admitHost = (rows: Rows, id: string, name: string): Promise<void> =>
   retryConflicts(async () => {

@@ -16,8 +16,9 @@ import { writerOf } from './writers.ts';
 const SLICE_MS = 10_000;
 
 /**
- * No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs. Those that wait
- * for the volume host are serial, or a tenant's copies could occupy the whole runner and delay the deletion of keys.
+ * No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs.
+ * Those that wait for the volume host are serial, or a tenant's copies could occupy the whole runner and
+ * delay the deletion of keys.
  */
 export const volumeJobs = (ec2: Ec2) =>
   handlersOf<VolumeJobs>({
@@ -41,7 +42,9 @@ export const volumeJobs = (ec2: Ec2) =>
     'check-image': { destructive: false, isSerial: true, run: (image) => checkImage(ec2, image) },
   });
 
-/** After a restore that kept its host, fails a volume or snapshot that was deleted after the restored time. */
+/**
+ * After a restore that kept its host, fails a volume or snapshot that was deleted after the restored time.
+ */
 async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
   const isMissing = await volumeHost.call('describe', { id: name.id }).then(
     () => false,

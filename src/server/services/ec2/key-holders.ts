@@ -1,6 +1,6 @@
 /**
- * The connection keys of an attachment. Each user or role gets a key of its own, so that one can be revoked while the
- * others stay connected. A key's number is its position in `keyHolders`, and is never used again.
+ * The connection keys of an attachment. Each user or role gets a key of its own, so that one can be revoked
+ * while the others stay connected. A key's number is its position in `keyHolders`, and is never used again.
  */
 
 import { deriveBlocks } from '../../../base/crypto/kdf.ts';
@@ -14,7 +14,9 @@ export const validKeys = ({ keyHolders, revoked = [] }: Attachment): readonly nu
 export const keyNumberOf = (attachment: Attachment, arn: string): number | undefined =>
   validKeys(attachment).find((number) => attachment.keyHolders[number] === arn);
 
-/** Returns the ARNs of all whose key may work, including those whose revocation the host has not confirmed. */
+/**
+ * Returns the ARNs of all whose key may work, including those whose revocation the host has not confirmed.
+ */
 export const holdersOf = (attachment: Attachment | undefined): readonly string[] => {
   if (attachment === undefined) return [];
   const numbers = [...validKeys(attachment), ...(attachment.revoking ?? [])];
@@ -24,7 +26,10 @@ export const holdersOf = (attachment: Attachment | undefined): readonly string[]
 /** Returns the name under which the holder of a key connects in TLS. */
 export const identityOf = ({ id }: Attachment, number: number): string => `${id}-${number}`;
 
-/** Derives a pre-shared key from the data key, or from the secret that replaces it. The caller erases the result. */
+/**
+ * Derives a pre-shared key from the data key, or from the secret that replaces it. The caller erases the
+ * result.
+ */
 export function presharedKeyOf(secret: Uint8Array, attachment: Attachment, number: number): Buffer {
   const salt = Buffer.from(attachment.salt, 'base64');
   const context = Buffer.concat([salt, Buffer.from(identityOf(attachment, number))]);

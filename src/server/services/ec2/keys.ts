@@ -57,7 +57,10 @@ const ignore =
     if (error.code !== code) throw error;
   };
 
-/** Returns EC2 as a caller. With a `sourceArn`, it has only the permissions that grants and key policies give it. */
+/**
+ * Returns EC2 as a caller. With a `sourceArn`, it has only the permissions that grants and key policies give
+ * it.
+ */
 function asService(keyArn: string, sourceArn: string): Sender {
   const { account, region } = scopeOf(keyArn);
   const name = granteeIn(region);
@@ -70,8 +73,9 @@ export interface KeyRequest {
 }
 
 /**
- * Returns the id of the KMS key for a new image, or undefined if it is not encrypted (EBS user guide, "Encryption
- * outcomes"). The source's key is inherited unless the source `isForeign`: in another account or Region.
+ * Returns the id of the KMS key for a new image, or undefined if it is not encrypted (EBS user guide,
+ * "Encryption outcomes"). The source's key is inherited unless the source `isForeign`: in another account or
+ * Region.
  */
 export async function chooseKey(
   { rows }: Pick<Platform, 'rows'>,

@@ -76,7 +76,10 @@ export async function newImage(
   };
 }
 
-/** Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call runs again. */
+/**
+ * Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call
+ * runs again.
+ */
 export async function cloneImage(
   ec2: Ec2,
   payer: string,

@@ -2,7 +2,9 @@
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { ImageRecord, Provenance } from './tables.ts';
 
-/** Stands for the sources that a long history had to drop. It counts as unencrypted, and as read by anybody. */
+/**
+ * Stands for the sources that a long history had to drop. It counts as unencrypted, and as read by anybody.
+ */
 export const UNKNOWN_POOL = 'unknown';
 const MAX_EARLIER = 64;
 
@@ -23,7 +25,10 @@ export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): r
 
 type Content = Pick<ImageRecord, 'pool' | 'dataKey'>;
 
-/** Notes in the call's event that the caller obtains content, and the `copy` that it makes. Call it before the commit. */
+/**
+ * Notes in the call's event that the caller obtains content, and the `copy` that it makes. Call it before the
+ * commit.
+ */
 export function recordRead({ record }: ServiceCall, { pool, dataKey }: Content, copy?: Content): void {
   record.additionalEventData = {
     ...record.additionalEventData,

@@ -50,7 +50,10 @@ export interface ImageRecord extends AccountRegion {
   /** A `pending` image is incomplete, and one in `error` can only be deleted. */
   readonly state: 'pending' | 'ready' | 'error';
   readonly stateMessage?: string;
-  /** It is present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a block index. */
+  /**
+   * It is present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a
+   * block index.
+   */
   readonly copy?: { readonly sourceKey?: ImageKey; readonly grants: readonly Grant[]; readonly next: number };
 }
 
@@ -61,12 +64,18 @@ export interface Attachment {
   readonly device: string;
   readonly time: number;
   readonly state: 'attached' | 'detaching';
-  /** The pre-shared keys are derived from these random bytes, in base64, and the data key or a secret of the engine. */
+  /**
+   * The pre-shared keys are derived from these random bytes, in base64, and the data key or a secret of the
+   * engine.
+   */
   readonly salt: string;
   readonly grants: readonly Grant[];
   /** The id of its row in `slotTable`. */
   readonly slot: string;
-  /** The ARN of the user or role that each pre-shared key was given to. The list only grows: see key-holders.ts. */
+  /**
+   * The ARN of the user or role that each pre-shared key was given to. The list only grows: see
+   * key-holders.ts.
+   */
   readonly keyHolders: readonly string[];
   /** The numbers of the keys that were revoked. They are never exported again. */
   readonly revoked?: readonly number[];
@@ -86,7 +95,9 @@ export interface VolumeRecord extends ImageRecord {
   readonly performance: Performance;
   readonly snapshotId?: string;
   readonly attachment?: Attachment;
-  /** The last ModifyVolume, with the values from before it. It has `ended` once the image has the row's size. */
+  /**
+   * The last ModifyVolume, with the values from before it. It has `ended` once the image has the row's size.
+   */
   readonly modification?: Pick<VolumeRecord, 'size' | 'performance'> & {
     readonly started: number;
     readonly ended?: number;
@@ -114,7 +125,9 @@ const common = {
   charges: toAccountOfId,
 } as const;
 
-/** The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`. */
+/**
+ * The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`.
+ */
 const image = {
   ...common,
   secret: 'data-key',

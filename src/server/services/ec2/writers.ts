@@ -1,4 +1,7 @@
-/** Lets the ledger and the volume host apply one default share to an account: docs/internals/decisions/ledger.md. */
+/**
+ * Lets the ledger and the volume host apply one default share to an account:
+ * docs/internals/decisions/ledger.md.
+ */
 import { statSync } from 'node:fs';
 import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import { volumesPath } from '../../../keys/volume-host/layout.ts';
@@ -13,7 +16,10 @@ type Parts = Pick<Platform, 'ledger' | 'volumeHost'> & {
 
 const deviceOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.dev;
 
-/** Whether volumes are on the disk of the data folder. Their folder may be a mount point or a link, or not exist yet. */
+/**
+ * Whether volumes are on the disk of the data folder. Their folder may be a mount point or a link, or not
+ * exist yet.
+ */
 function isOnDataDisk({ volumeHost, live }: Parts): boolean {
   if (volumeHost.machine !== undefined) return false;
   const device = deviceOf(volumesPath(live.current.data));
@@ -27,7 +33,9 @@ export async function writerOf(parts: Parts, account: string): Promise<Writer> {
   return { account, otherBytes: held === undefined || isOnDataDisk(parts) ? held : 0 };
 }
 
-/** Gives the ledger the host's counts, and the host the present standing of accounts with attached volumes. */
+/**
+ * Gives the ledger the host's counts, and the host the present standing of accounts with attached volumes.
+ */
 export async function exchangeUsage(parts: Parts): Promise<void> {
   const { ledger, volumeHost } = parts;
   if (volumeHost.state !== 'connected') return;

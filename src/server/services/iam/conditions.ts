@@ -1,6 +1,6 @@
 /**
- * The condition keys of IAM's own actions. Administrators use them to delegate the management of specific users or
- * policies. Source: service authorization reference, "AWS Identity and Access Management (IAM)".
+ * The condition keys of IAM's own actions. Administrators use them to delegate the management of specific
+ * users or policies. Source: service authorization reference, "AWS Identity and Access Management (IAM)".
  */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 import type { Tag } from '../../../base/aws/shapes/iam.ts';
@@ -71,7 +71,8 @@ export function iamConditions(
 
 async function findByArn(directory: Directory, account: AccountId, arn: string) {
   const { account: owner, type: kind = '', name = '' } = parseIamArn(arn) ?? {};
-  // A caller can name any ARN, and must not learn the tags of another account's entities through its own policies.
+  // A caller can name any ARN, and must not learn the tags of another account's entities through its own
+  // policies.
   if (owner !== account || !isKind(kind)) return undefined;
   return (await directory.find(account, kind, name))?.value;
 }

@@ -1,4 +1,7 @@
-/** Converts entities to IAM's response shapes. Policy documents are URL-encoded (IAM API reference, "GetRole"). */
+/**
+ * Converts entities to IAM's response shapes. Policy documents are URL-encoded (IAM API reference,
+ * "GetRole").
+ */
 import type {
   AttachedPermissionsBoundary,
   AttachedPolicy,

@@ -1,4 +1,7 @@
-/** AWS IAM. Its entities and their tables are in server/platform/auth/, because every authorisation reads them. */
+/**
+ * AWS IAM. Its entities and their tables are in server/platform/auth/, because every authorisation reads
+ * them.
+ */
 
 import * as model from '../../../base/aws/shapes/iam.ts';
 import { ServiceError } from '../../../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * What follows `AWSServiceRoleFor` in the name of a service's role, unless that is the capitalised words of its
- * principal. Most are from the recordings of AWS in LocalStack's repository.
+ * What follows `AWSServiceRoleFor` in the name of a service's role, unless that is the capitalised words of
+ * its principal. Most are from the recordings of AWS in LocalStack's repository.
  */
 export const irregularNames: ReadonlyMap<string, string> = new Map([
   ['accountdiscovery.ssm', 'AmazonSSM_AccountDiscovery'],

@@ -28,8 +28,9 @@ interface IamOperation<Input, Output, Found> {
 const define = operationsOf<typeof model, Iam>();
 
 /**
- * Defines an operation. Each attempt of a call gets a directory of its own, so that it acts on the entity that was
- * authorised. The journal shows every input member, so an operation with a sensitive one stops the start.
+ * Defines an operation. Each attempt of a call gets a directory of its own, so that it acts on the entity
+ * that was authorised. The journal shows every input member, so an operation with a sensitive one stops the
+ * start.
  */
 export const operation = <N extends NameIn<typeof model>, Found>(
   name: N,
@@ -78,8 +79,9 @@ async function targetsOf<Input>(
 }
 
 /**
- * Refuses sessions from GetSessionToken and GetFederationToken, which could otherwise create permanent credentials.
- * They cannot call IAM without MFA (IAM user guide, "Compare AWS STS credentials"), and MFA is not supported.
+ * Refuses sessions from GetSessionToken and GetFederationToken, which could otherwise create permanent
+ * credentials. They cannot call IAM without MFA (IAM user guide, "Compare AWS STS credentials"), and MFA is
+ * not supported.
  */
 function refuseOwnSession({ session }: Caller): void {
   if (session !== undefined && session.type !== 'AssumedRole')

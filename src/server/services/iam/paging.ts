@@ -17,15 +17,15 @@ export interface Page<T> {
 const DEFAULT_ITEMS = 100;
 
 /**
- * Returns the paging key of a policy. The ARN can be too long for a Marker, and the name alone is ambiguous between AWS
- * managed and customer managed policies.
+ * Returns the paging key of a policy. The ARN can be too long for a Marker, and the name alone is ambiguous
+ * between AWS managed and customer managed policies.
  */
 export const policyKey = (name = '', arn = ''): string => `${name}/${arn.startsWith('arn:aws:iam::aws:')}`;
 
 /**
- * Returns one page, or throws InvalidInput for a malformed Marker. `list` receives the key of the previous page's last
- * item, and MUST yield the later items in key order. A key must fit into 240 bytes, because a Marker is limited to 320
- * characters.
+ * Returns one page, or throws InvalidInput for a malformed Marker. `list` receives the key of the previous
+ * page's last item, and MUST yield the later items in key order. A key must fit into 240 bytes, because a
+ * Marker is limited to 320 characters.
  */
 export async function pageOf<T>(
   { Marker, MaxItems = DEFAULT_ITEMS }: PageRequest,

@@ -1,4 +1,7 @@
-/** The values for the `on` of IAM's operations. Entities are global, and their ARNs contain a path that requests omit. */
+/**
+ * The values for the `on` of IAM's operations. Entities are global, and their ARNs contain a path that
+ * requests omit.
+ */
 
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import { type EntityKind, entityArn, type StoredEntity } from '../../platform/auth/directory/entity.ts';
@@ -15,7 +18,9 @@ export interface AdditionalPermission {
 }
 
 export interface EntityResolver<Input, Found> {
-  /** Returns the ARN of the entity in the input, whether or not it exists; `*` for account-wide operations. */
+  /**
+   * Returns the ARN of the entity in the input, whether or not it exists; `*` for account-wide operations.
+   */
   readonly resource: (input: Input, call: IamCall, iam: Iam) => MaybePromise<string>;
   /** Returns the permissions that the caller needs in addition to the operation's own. */
   readonly alsoNeeds?: (

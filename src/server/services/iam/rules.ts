@@ -58,7 +58,9 @@ export function requireValidSids({ statements }: PolicyDocument): void {
 /** AWS's quota ignores white space, which alone would allow 20 MB in one row. */
 const MAX_INLINE_TEXT = 256 * 1024;
 
-/** Throws LimitExceeded if the combined size of an entity's inline policies exceeds the quota for its kind. */
+/**
+ * Throws LimitExceeded if the combined size of an entity's inline policies exceeds the quota for its kind.
+ */
 export function requireInlinePolicyQuota(
   kind: 'user' | 'group' | 'role',
   name: string,
@@ -73,7 +75,10 @@ export function requireInlinePolicyQuota(
   if (size > limit) throw limitExceeded(`Maximum policy size of ${limit} bytes exceeded for ${kind} ${name}`);
 }
 
-/** Returns `tags`. Throws LimitExceeded for too many, and the error from `refuse` for duplicate or reserved keys. */
+/**
+ * Returns `tags`. Throws LimitExceeded for too many, and the error from `refuse` for duplicate or reserved
+ * keys.
+ */
 export const requireValidTags = (tags: readonly Tag[], refuse = invalidInput): readonly Tag[] =>
   tagValidator<Tag>(
     ({ Key, Value }) => [Key.toLowerCase(), Value],
@@ -90,7 +95,10 @@ export const requireValidTags = (tags: readonly Tag[], refuse = invalidInput): r
     ],
   )(tags);
 
-/** Resolves the ARN of a permissions boundary. `counted` is the change that increments the policy's usage count. */
+/**
+ * Resolves the ARN of a permissions boundary. `counted` is the change that increments the policy's usage
+ * count.
+ */
 export async function boundaryFrom(directory: Directory, account: AccountId, arn: string | undefined) {
   if (arn === undefined) return { boundary: null, counted: {} };
   const policy = await requireAttachablePolicy(directory, account, arn);

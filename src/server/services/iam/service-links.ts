@@ -1,4 +1,6 @@
-/** The names of service-linked roles, and their protection (IAM user guide, "Create a service-linked role"). */
+/**
+ * The names of service-linked roles, and their protection (IAM user guide, "Create a service-linked role").
+ */
 
 import type { CreateServiceLinkedRoleRequest, UpdateRoleRequest } from '../../../base/aws/shapes/iam.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -15,7 +17,9 @@ const MAX_ROLE_NAME = 64;
 /** Of the 71 services in the recordings of AWS, only these accept a suffix. */
 const SUFFIXED_SERVICES = ['autoscaling', 'connect', 'lexv2'];
 
-/** Throws InvalidInput for a path in which only AWS creates roles. Policies trust such roles by their path. */
+/**
+ * Throws InvalidInput for a path in which only AWS creates roles. Policies trust such roles by their path.
+ */
 export function refuseReservedPath(path: string): void {
   if (path.toLowerCase().startsWith(LINKED_PATH))
     throw invalidInput(`The path prefix ${LINKED_PATH} is reserved. Use CreateServiceLinkedRole.`);
@@ -25,7 +29,10 @@ export function refuseReservedPath(path: string): void {
 
 const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 
-/** Returns the path and name of a service's role, such as `AWSServiceRoleForAccessAnalyzer`. Throws InvalidInput. */
+/**
+ * Returns the path and name of a service's role, such as `AWSServiceRoleForAccessAnalyzer`. Throws
+ * InvalidInput.
+ */
 export function linkedRoleName({ AWSServiceName, CustomSuffix }: CreateServiceLinkedRoleRequest) {
   const service = parseServicePrincipal(AWSServiceName);
   if (service === undefined)
@@ -43,8 +50,8 @@ export function linkedRoleName({ AWSServiceName, CustomSuffix }: CreateServiceLi
 const PERMITTED = /^(?:(?:Create|Tag|Untag|Update|DeleteServiceLinked)Role|UpdateRoleDescription)$/;
 
 /**
- * Throws UnmodifiableEntity if a write would change more than the tags or description of a service-linked role. Key
- * policies trust such a role because only its service can assume it.
+ * Throws UnmodifiableEntity if a write would change more than the tags or description of a service-linked
+ * role. Key policies trust such a role because only its service can assume it.
  */
 export async function protectLinkedRole(
   operation: string,

@@ -1,6 +1,6 @@
 /**
- * GitHub Actions issues tokens to all of its customers, for any audience. A role that trusts it must therefore name a
- * repository (IAM user guide, "Identity-provider controls for shared OIDC providers").
+ * GitHub Actions issues tokens to all of its customers, for any audience. A role that trusts it must
+ * therefore name a repository (IAM user guide, "Identity-provider controls for shared OIDC providers").
  */
 
 import type { Condition, Statement } from '../../../policy/document.ts';

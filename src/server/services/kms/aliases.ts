@@ -1,6 +1,6 @@
 /**
- * Aliases are rows of table `alias`, `<account>/<region>/<alias name>`. Each has an index row in table `alias-by-key`,
- * `<account>/<region>/<key id>/<alias name>`, so that one scan finds the aliases of a key.
+ * Aliases are rows of table `alias`, `<account>/<region>/<alias name>`. Each has an index row in table
+ * `alias-by-key`, `<account>/<region>/<key id>/<alias name>`, so that one scan finds the aliases of a key.
  */
 
 import type { AccountRegion, AliasName, KeyId } from '../../../base/ids.ts';

@@ -1,8 +1,8 @@
 /**
- * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for AWS_CLOUDHSM,
- * and the engine together with an XKS proxy for EXTERNAL_KEY_STORE.
- * `server/` composes them. Ciphertexts are whole blobs, including the unencrypted header. Engine backends reject with
- * EngineError; key store backends can also reject with ServiceError.
+ * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for
+ * AWS_CLOUDHSM, and the engine together with an XKS proxy for EXTERNAL_KEY_STORE.
+ * `server/` composes them. Ciphertexts are whole blobs, including the unencrypted header. Engine backends
+ * reject with EngineError; key store backends can also reject with ServiceError.
  */
 import type { Call, KeyUse } from '../../../base/aws/call.ts';
 import type { FamilyWith, KindOf, SupportedFamily } from '../../../base/aws/key-specs.ts';
@@ -42,7 +42,9 @@ export interface ExternalMaterial extends MaterialIds {
 }
 /** The material of one key, ready for use. */
 export type MaterialHandle = TokenMaterial | HsmMaterial | ExternalMaterial;
-/** Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled. */
+/**
+ * Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled.
+ */
 export type BackendName = MaterialHandle['backend'];
 
 export interface NewMaterial {
@@ -66,8 +68,8 @@ export type UseName = {
 }[MessageName];
 
 /**
- * The key families that support each use. If a new family shares a usage, the operations fail to compile until they
- * distinguish the two.
+ * The key families that support each use. If a new family shares a usage, the operations fail to compile
+ * until they distinguish the two.
  */
 interface FamilyOf extends Record<UseName, SupportedFamily> {
   readonly encrypt: 'symmetric';
@@ -87,7 +89,8 @@ interface FamilyOf extends Record<UseName, SupportedFamily> {
 export type KeyWith<N extends UseName> = KeyRecord & KindOf<FamilyOf[N]>;
 
 /**
- * A request to use a key. `use` names the engine message that defines the other members (keys/engine/protocol/messages.ts).
+ * A request to use a key. `use` names the engine message that defines the other members
+ * (keys/engine/protocol/messages.ts).
  */
 export type UseRequest<N extends UseName = UseName> = {
   [M in N]: { readonly use: M } & Omit<RequestOf<M>, 'binding' | 'token'>;
@@ -106,20 +109,25 @@ export interface MaterialGenerator {
   create(
     key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
   ): Promise<NewMaterial>;
-  /** Returns new tokens for the same materials, in the same order, for a replica of their multi-Region key. */
+  /**
+   * Returns new tokens for the same materials, in the same order, for a replica of their multi-Region key.
+   */
   copy(materials: readonly TokenMaterial[]): Promise<readonly Uint8Array[]>;
   /** Returns the public key of a key pair: SubjectPublicKeyInfo, DER. */
   publicKey(material: MaterialHandle): Promise<Uint8Array>;
 }
 
-/** The call of KMS that uses a key. An XKS proxy is told about it, so keys in external key stores need one. */
+/**
+ * The call of KMS that uses a key. An XKS proxy is told about it, so keys in external key stores need one.
+ */
 export type UseCause = Pick<Call, 'requestId' | 'operation' | 'caller' | 'region' | 'record'>;
 
 export interface KeyBackend<Handle = MaterialHandle> {
   /** Contexts are canonical encryption contexts. A `decrypt` with `check` counts no use. */
   use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
   /**
-   * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays there.
+   * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays
+   * there.
    */
   reEncrypt(
     source: Handle,
@@ -129,8 +137,9 @@ export interface KeyBackend<Handle = MaterialHandle> {
     call: UseCause,
   ): Promise<{ readonly ciphertext: Uint8Array; readonly uses: readonly [KeyUse, KeyUse] }>;
   /**
-   * Removes the material from the engines' memory or from the HSMs; the caller erases the stored rows. Only HSMs return
-   * a receipt. If they cannot be reached, the result is undefined and they may still hold the material.
+   * Removes the material from the engines' memory or from the HSMs; the caller erases the stored rows. Only
+   * HSMs return a receipt. If they cannot be reached, the result is undefined and they may still hold the
+   * material.
    */
   destroy(material: Handle): Promise<ErasureReceipt | undefined>;
 }
@@ -152,7 +161,8 @@ export interface NewHsmMaterial {
 /** A custom key store on a cluster of HSMs. Rejects with ServiceError. */
 export interface StoreBackend extends KeyBackend<HsmMaterial> {
   /**
-   * Generates a key that never leaves the HSMs. If a reply is lost, the internal retry reuses the key already created.
+   * Generates a key that never leaves the HSMs. If a reply is lost, the internal retry reuses the key already
+   * created.
    */
   create(store: KeyStoreRecord, keyId: KeyId): Promise<NewHsmMaterial>;
   /** Returns `length` random bytes, 1 to 1,024, from an HSM. */
@@ -182,9 +192,9 @@ export interface ImportKey extends Wrapping {
 export interface ImportBackend {
   createKey(key: KeyRecord, wrapping: Wrapping): Promise<ImportKey & { readonly publicKey: Uint8Array }>;
   /**
-   * Unwraps material, which MUST be among `known` if `existing` is set, and MUST NOT be otherwise. Rejects with
-   * `incorrect-material` if it breaks that rule or does not fit the key spec, and with `invalid-ciphertext` if it does
-   * not unwrap.
+   * Unwraps material, which MUST be among `known` if `existing` is set, and MUST NOT be otherwise. Rejects
+   * with `incorrect-material` if it breaks that rule or does not fit the key spec, and with
+   * `invalid-ciphertext` if it does not unwrap.
    */
   importMaterial(
     key: KeyRecord,

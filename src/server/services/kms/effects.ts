@@ -1,6 +1,8 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** A disabled key counts as usable, so enabling it adds nothing. ReEncrypt is authorised as its two halves. */
+/**
+ * A disabled key counts as usable, so enabling it adds nothing. ReEncrypt is authorised as its two halves.
+ */
 export const effects = {
   Decapsulate: 'reads',
   Decrypt: 'reads',

@@ -1,14 +1,15 @@
 /**
  * Records keys that were exported from HSMs or brought into them.
  *
- * Table `export-receipt`, `<account>/<SHA-256 of the wrapped bytes>`, holds verified receipts for keys that an HSM
- * wrapped under an import key. An import of the same bytes finds the receipt, and thus the origin of the material.
+ * Table `export-receipt`, `<account>/<SHA-256 of the wrapped bytes>`, holds verified receipts for keys that
+ * an HSM wrapped under an import key. An import of the same bytes finds the receipt, and thus the origin of
+ * the material.
  *
- * In table `lineage`, `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>` lists the exports of each
- * material, whether or not a client submitted the receipt (server/services/cloudhsm/cluster/exports.ts).
- * `export/<SHA-256 of the wrapped bytes>` indexes the same records by hash. `<account>/unwrapped/<lineage>` records a
- * key that was brought into HSMs. These ids cannot collide with others, because their fixed words are not valid Regions
- * or accounts.
+ * In table `lineage`, `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>` lists the exports of
+ * each material, whether or not a client submitted the receipt (server/services/cloudhsm/cluster/exports.ts).
+ * `export/<SHA-256 of the wrapped bytes>` indexes the same records by hash. `<account>/unwrapped/<lineage>`
+ * records a key that was brought into HSMs. These ids cannot collide with others, because their fixed words
+ * are not valid Regions or accounts.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
@@ -30,7 +31,10 @@ export interface ExportReceipt {
   readonly from: HsmExportRecord;
 }
 
-/** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
+/**
+ * Signed statements of HSMs about keys that were exported from them:
+ * `<account>/<SHA-256 of the wrapped bytes>`.
+ */
 export const exportReceiptTable = defineTable<ExportReceipt>({
   name: 'export-receipt',
   sinceSchema: 9,
@@ -54,13 +58,18 @@ const exportedKeyTable = lineageTable.as<ExportedKey>();
 export interface Export extends ExportedKey {
   /** SHA-256 of the wrapped bytes, hexadecimal. */
   readonly wrappedHash: string;
-  /** Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin. */
+  /**
+   * Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin.
+   */
   readonly publicKeyHash?: string;
   /** Set if its owner read it instead of wrapping it. */
   readonly isInClear?: true;
   /** The key has only ever left under trusted keys. */
   readonly isTrustedWrap?: true;
-  /** Set if a machine of this account reported it. It can invent exports, so they prove nothing to other accounts. */
+  /**
+   * Set if a machine of this account reported it. It can invent exports, so they prove nothing to other
+   * accounts.
+   */
   readonly claimedBy?: AccountId;
 }
 const exportTable = lineageTable.as<Export>();
@@ -70,8 +79,9 @@ const exportReceiptRowId = (account: AccountId, wrappedHash: string): string => 
 const exportsPrefix = (account: AccountId, lineage: string): string => `${account}/hsm/${lineage}/`;
 
 /**
- * Returns the change that records a receipt, or an empty one if it is already recorded. The caller MUST have verified
- * its signature (keys/hsm/protocol/receipts.ts, `readReceipt`). `account` imports the key; `owner` owns the cluster.
+ * Returns the change that records a receipt, or an empty one if it is already recorded. The caller MUST have
+ * verified its signature (keys/hsm/protocol/receipts.ts, `readReceipt`). `account` imports the key; `owner`
+ * owns the cluster.
  */
 export async function recordExportReceipt(
   rows: Rows,
@@ -93,8 +103,8 @@ export async function recordExportReceipt(
 }
 
 /**
- * Returns the change that records an export that an HSM signed, or an empty one if it is already recorded. `account`
- * owns the cluster.
+ * Returns the change that records an export that an HSM signed, or an empty one if it is already recorded.
+ * `account` owns the cluster.
  */
 export async function recordExport(rows: Rows, account: AccountId, left: Export): Promise<RowsChange> {
   const time = String(left.time).padStart(15, '0');
@@ -106,7 +116,9 @@ export async function recordExport(rows: Rows, account: AccountId, left: Export)
 
 const exportRowId = (wrappedHash: string): string => `export/${wrappedHash}`;
 
-/** Finds an export by the hash of the wrapped bytes. Returns undefined if no HSM of this server reported it. */
+/**
+ * Finds an export by the hash of the wrapped bytes. Returns undefined if no HSM of this server reported it.
+ */
 export async function findExport(rows: Rows, wrappedHash: string): Promise<Export | undefined> {
   return (await rows.get(exportTable, exportRowId(wrappedHash)))?.value;
 }
@@ -130,7 +142,9 @@ export const exportedKeysOf = async (rows: Rows, account: AccountId): Promise<re
   return (await Promise.all(all)).flat();
 };
 
-/** Returns the receipt for the wrapped bytes, or undefined if there is none or it names another wrapping key. */
+/**
+ * Returns the receipt for the wrapped bytes, or undefined if there is none or it names another wrapping key.
+ */
 export async function findExportReceipt(
   rows: Rows,
   account: AccountId,

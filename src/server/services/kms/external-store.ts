@@ -73,11 +73,17 @@ export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
   charges: 'none',
 });
 
-/** Returns the id of an external key's row. With an empty `xksKeyId`, that is the prefix of all rows of the store. */
+/**
+ * Returns the id of an external key's row. With an empty `xksKeyId`, that is the prefix of all rows of the
+ * store.
+ */
 export const externalKeyRowId = (store: StoreName, xksKeyId: string): string =>
   `${accountRegionPrefix(store)}${store.id}/${xksKeyId}`;
 
-/** Returns the change that frees the external key of a KMS key, if it has one. The external key itself is untouched. */
+/**
+ * Returns the change that frees the external key of a KMS key, if it has one. The external key itself is
+ * untouched.
+ */
 export async function releaseExternalKey(rows: Rows, key: KeyRecord): Promise<RowsChange> {
   const { account, region, inExternalStore: place } = key;
   if (place === undefined) return {};

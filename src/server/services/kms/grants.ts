@@ -1,7 +1,7 @@
 /**
  * Grants are rows of table `grant`, `<account>/<region>/<key id>/<grant id>`, with two indexes. A row of
- * `grant-by-grantee` holds the ids of one principal's grants on one key, so that authorisation reads the cache and
- * never scans. Rows of `grant-by-retirer` list the grants that a principal can retire.
+ * `grant-by-grantee` holds the ids of one principal's grants on one key, so that authorisation reads the
+ * cache and never scans. Rows of `grant-by-retirer` list the grants that a principal can retire.
  */
 
 import type { GrantConstraints, GrantOperation } from '../../../base/aws/shapes/kms.ts';
@@ -33,17 +33,24 @@ export interface GrantRecord {
   readonly name: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** The unique id of a principal (server/platform/auth/directory/principal-ids.ts), or the name of a service. */
+  /**
+   * The unique id of a principal (server/platform/auth/directory/principal-ids.ts), or the name of a service.
+   */
   readonly grantee: string;
   readonly retirer?: string;
-  /** Set if a service was given as GranteePrincipal or RetiringPrincipal, so that listings return it in that member. */
+  /**
+   * Set if a service was given as GranteePrincipal or RetiringPrincipal, so that listings return it in that
+   * member.
+   */
   readonly granteeAsPrincipal?: true;
   readonly retirerAsPrincipal?: true;
   readonly operations: readonly GrantOperation[];
   readonly constraints?: GrantConstraints;
   /** The account that created the grant. */
   readonly issuer: AccountId;
-  /** A revoked grant with a name keeps its row, because the same grant can be created again under the same id. */
+  /**
+   * A revoked grant with a name keeps its row, because the same grant can be created again under the same id.
+   */
   readonly revoked?: true;
 }
 
@@ -119,7 +126,10 @@ const retirerRowId = ({ account, region, keyId, id }: GrantRecord, retirer: stri
 /** Reads grants, and builds the changes that keep grants and their indexes consistent. */
 export class Grants {
   readonly #rows: Rows;
-  /** Keyed by key record and principal. Every change of a grant replaces that record, which invalidates the entry. */
+  /**
+   * Keyed by key record and principal. Every change of a grant replaces that record, which invalidates the
+   * entry.
+   */
   readonly #principalsWithoutGrants = new LruCache<true>({ bytes: 16 * MIB, sizeOf: smallValue });
 
   constructor(rows: Rows) {
@@ -188,7 +198,10 @@ export class Grants {
     }
   }
 
-  /** Lists the grants that a principal can retire, by `retirableOrder`. `owner` limits them to one account's keys. */
+  /**
+   * Lists the grants that a principal can retire, by `retirableOrder`. `owner` limits them to one account's
+   * keys.
+   */
   async listRetirable(
     region: Region,
     retirer: string,
@@ -211,8 +224,8 @@ export class Grants {
   }
 
   /**
-   * Returns the change that adds a grant. It also writes the key's row, which serialises changes to the key's grants.
-   * Throws LimitExceededException.
+   * Returns the change that adds a grant. It also writes the key's row, which serialises changes to the key's
+   * grants. Throws LimitExceededException.
    */
   async create(key: StoredKey, value: GrantRecord): Promise<RowsChange> {
     const { grants: count = 0 } = key.value;

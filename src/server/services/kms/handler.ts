@@ -34,7 +34,10 @@ export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>
 /** Defines an operation on the caller's account and Region. */
 export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
   define('account', name, row);
-/** Defines an operation on a custom key store. The event gets the store's name and cluster id, as in CloudTrail. */
+/**
+ * Defines an operation on a custom key store. The event gets the store's name and cluster id, as in
+ * CloudTrail.
+ */
 export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>
   onAccount(name, {
     ...row,

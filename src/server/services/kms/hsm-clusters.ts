@@ -29,10 +29,15 @@ export interface HsmCluster {
   readonly state: string;
   /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;
-  /** SHA-256 of the first certificate, hexadecimal. Clusters that share a backup history have the same fingerprint. */
+  /**
+   * SHA-256 of the first certificate, hexadecimal. Clusters that share a backup history have the same
+   * fingerprint.
+   */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
-  /** The ids of HSMs that were deleted while their machine could not be reached. They still have their keys. */
+  /**
+   * The ids of HSMs that were deleted while their machine could not be reached. They still have their keys.
+   */
   readonly lost: readonly string[];
 }
 
@@ -40,8 +45,9 @@ export interface HsmClusters {
   /** Returns undefined if the cluster does not exist in this account and Region, or was deleted. */
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
   /**
-   * Resolves when the keys that HSMs on other machines have now are backed up, if they send backups. Rejects with
-   * KMSInternalException. The HSMs of the server's own machine are backed up with the commit of a key's row.
+   * Resolves when the keys that HSMs on other machines have now are backed up, if they send backups. Rejects
+   * with KMSInternalException. The HSMs of the server's own machine are backed up with the commit of a key's
+   * row.
    */
   awaitBackup(accountRegion: AccountRegion, id: string): Promise<void>;
 }

@@ -1,6 +1,7 @@
 /**
- * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. They are rows of
- * table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are excluded from backups.
+ * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. They
+ * are rows of table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are excluded
+ * from backups.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -70,7 +71,10 @@ export class ImportKeys {
     this.#backend = backend;
   }
 
-  /** Generates an import key and its token. The returned change conflicts if the KMS key was modified meanwhile. */
+  /**
+   * Generates an import key and its token. The returned change conflicts if the KMS key was modified
+   * meanwhile.
+   */
   async create(stored: StoredKey, wrapping: Wrapping, time: number) {
     const key = stored.value;
     const { publicKey, publicKeyHash, token } = await this.#generating.run(key.account, () =>
@@ -106,7 +110,8 @@ export class ImportKeys {
         'The import token was used already, or was issued before a backup was restored.',
       );
     const { keySpec, algorithm, validTo } = stored.value;
-    // The key of the MAC is in every old copy of the domain state, so the MAC alone does not prove the expiry.
+    // The key of the MAC is in every old copy of the domain state, so the MAC alone does not prove the
+    // expiry.
     if (facts.validTo !== validTo) throw foreignImportToken();
     return {
       importKey: {

@@ -1,4 +1,7 @@
-/** What a key's policy is certain to allow. The operator's commands ask this before they change who has access. */
+/**
+ * What a key's policy is certain to allow. The operator's commands ask this before they change who has
+ * access.
+ */
 import { rootArn } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { bounds } from '../../../policy/bounds.ts';
@@ -9,7 +12,9 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { arnOf, type KeyRecord } from './key.ts';
 import { fixedKeyValues } from './rules/condition-values.ts';
 
-/** Returns a test for whether callers, by default the root user, may perform an action whatever their request. */
+/**
+ * Returns a test for whether callers, by default the root user, may perform an action whatever their request.
+ */
 function alwaysAllows(key: KeyRecord) {
   const resource = compileStored(key.policy, 'key');
   const subject = { resourceAccount: key.account, policyIsRequired: true };

@@ -1,10 +1,11 @@
 /**
- * Limits the customer managed keys of an account in a Region, in any state (KMS developer guide, "Resource quotas":
- * "KMS keys").
+ * Limits the customer managed keys of an account in a Region, in any state (KMS developer guide, "Resource
+ * quotas": "KMS keys").
  *
- * Keys are counted in memory, because a counter row would serialise all CreateKey calls. The count is reloaded
- * periodically to pick up destroyed keys and the keys of other nodes. The limit can therefore be exceeded by keys that
- * other nodes created since the last reload, and by calls that were in flight during it.
+ * Keys are counted in memory, because a counter row would serialise all CreateKey calls. The count is
+ * reloaded periodically to pick up destroyed keys and the keys of other nodes. The limit can therefore be
+ * exceeded by keys that other nodes created since the last reload, and by calls that were in flight during
+ * it.
  */
 
 import type { AccountRegion } from '../../../base/ids.ts';
@@ -39,8 +40,8 @@ export class KeyQuota {
   }
 
   /**
-   * Reserves quota for a new key, and returns a function that releases it. Rejects with LimitExceededException. `time`
-   * is the current time in milliseconds.
+   * Reserves quota for a new key, and returns a function that releases it. Rejects with
+   * LimitExceededException. `time` is the current time in milliseconds.
    */
   async claim(accountRegion: AccountRegion, time: number): Promise<() => void> {
     const count = await this.#count(accountRegion, time).found;

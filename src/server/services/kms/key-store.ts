@@ -1,6 +1,7 @@
 /**
- * A CloudHSM key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The password of
- * `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the engine opens.
+ * A CloudHSM key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The
+ * password of `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the
+ * engine opens.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -20,13 +21,17 @@ export const KMS_USER = 'kmsuser';
  * - `given`: Lockholm, and anyone else who has the password that the tenant supplied.
  * - `own`: only Lockholm, which generated the password when it connected.
  * - `discarded`: no one, as receipts of the HSMs confirm.
- * - `unheard`: like `discarded`, but some HSMs have not confirmed yet. Lockholm keeps the password until they do.
+ * - `unheard`: like `discarded`, but some HSMs have not confirmed yet. Lockholm keeps the password until they
+ *   do.
  * - `destroyed`: Lockholm erased its copy, but no receipt confirms that the HSMs reject the password.
  */
 export type Credential = KeptCredential | DiscardedCredential;
 
 interface SomeCredential {
-  /** When Lockholm received or generated it, in milliseconds since the epoch. Later backups may contain its token. */
+  /**
+   * When Lockholm received or generated it, in milliseconds since the epoch. Later backups may contain its
+   * token.
+   */
   readonly since: number;
 }
 interface KeptCredential extends SomeCredential {
@@ -51,9 +56,15 @@ export interface KeyStoreRecord extends AccountRegion {
   /** Milliseconds since the epoch. */
   readonly created: number;
   readonly clusterId: string;
-  /** The SHA-256 of the cluster certificate, hexadecimal. It is equal for clusters that share a backup history. */
+  /**
+   * The SHA-256 of the cluster certificate, hexadecimal. It is equal for clusters that share a backup
+   * history.
+   */
   readonly clusterCertificate: string;
-  /** The customer's CA certificate in PEM, as the store was created with it. A renewal of the cluster supersedes it. */
+  /**
+   * The customer's CA certificate in PEM, as the store was created with it. A renewal of the cluster
+   * supersedes it.
+   */
   readonly trustAnchor: string;
   readonly state: ConnectionStateType;
   /** Only while the state is FAILED. */
@@ -105,7 +116,9 @@ export interface CredentialRow {
   readonly created: number;
 }
 
-/** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
+/**
+ * Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`.
+ */
 export const credentialTable = defineTable<CredentialRow>({
   name: 'store-credential',
   sinceSchema: 9,
@@ -141,7 +154,10 @@ export async function putCredential(
   return credentialTable.upsert(id, await rows.get(credentialTable, id), value);
 }
 
-/** Returns the change that deletes the named passwords. After the commit, the caller must erase the deleted rows. */
+/**
+ * Returns the change that deletes the named passwords. After the commit, the caller must erase the deleted
+ * rows.
+ */
 export async function dropCredentials(
   rows: Rows,
   store: AccountRegion & { readonly id: string },

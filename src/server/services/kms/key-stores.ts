@@ -32,8 +32,8 @@ export const storeLimitTable = defineTable<Record<string, never>>({
 });
 
 /**
- * Reads key stores from their rows: CloudHSM key stores, unless a method names the other type. `require` rejects with
- * CustomKeyStoreNotFoundException for a missing one.
+ * Reads key stores from their rows: CloudHSM key stores, unless a method names the other type. `require`
+ * rejects with CustomKeyStoreNotFoundException for a missing one.
  */
 export class KeyStores {
   readonly #rows: Rows;
@@ -74,8 +74,8 @@ export class KeyStores {
   }
 
   /**
-   * Returns the stores of an account and Region, and a guard change. A commit that depends on this list MUST include
-   * the guard, so that concurrent commits conflict.
+   * Returns the stores of an account and Region, and a guard change. A commit that depends on this list MUST
+   * include the guard, so that concurrent commits conflict.
    */
   async listWithGuard({ account, region }: AccountRegion): Promise<{
     readonly stores: readonly StoredKeyStore[];

@@ -1,6 +1,6 @@
 /**
- * A KMS key is stored as one authenticated row of table `key`, `<account>/<region>/<key id>`. A key is a keyset:
- * versions of material with id and state, one of them current. Rotation adds a version.
+ * A KMS key is stored as one authenticated row of table `key`, `<account>/<region>/<key id>`. A key is a
+ * keyset: versions of material with id and state, one of them current. Rotation adds a version.
  */
 
 import type { KeyKind } from '../../../base/aws/key-specs.ts';
@@ -75,7 +75,8 @@ export interface KeyStorePlacement {
   /** The lineage of the material, which is the same for every copy in HSMs. */
   readonly lineage: string;
   /**
-   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later contain it.
+   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later
+   * contain it.
    */
   readonly heldSince: number;
 }
@@ -100,7 +101,10 @@ export interface KeyFacts {
   readonly state: StoredKeyState;
   /** Milliseconds since the epoch; only while the state is PendingDeletion. */
   readonly deletionDate?: number;
-  /** Days between the deletion of the last replica and its own; only while the state is PendingReplicaDeletion. */
+  /**
+   * Days between the deletion of the last replica and its own; only while the state is
+   * PendingReplicaDeletion.
+   */
   readonly deletionWindow?: number;
   /** Present once the HSMs may have erased the material. The deletion can then no longer be cancelled. */
   readonly isDeletionFinal?: true;

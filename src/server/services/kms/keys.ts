@@ -36,8 +36,8 @@ export type KeyName = { readonly accountRegion: AccountRegion; readonly arn: str
 export type StoredKey = Stored<KeyRecord> & { readonly store?: AnyKeyStore };
 
 /**
- * Parses a KeyId without looking it up. Throws the same errors as AWS, in the same order: for the form of the ARN, its
- * Region, its account, then its resource.
+ * Parses a KeyId without looking it up. Throws the same errors as AWS, in the same order: for the form of the
+ * ARN, its Region, its account, then its resource.
  */
 export function parseKeyName(
   text: string,

@@ -23,12 +23,18 @@ import type { Timers } from './timers.ts';
 
 export type KmsCall = Call<RowsChange>;
 
-/** Users and roles in key policies: stored by unique id, shown by ARN (server/platform/auth/directory/principal-ids.ts). */
+/**
+ * Users and roles in key policies: stored by unique id, shown by ARN
+ * (server/platform/auth/directory/principal-ids.ts).
+ */
 export interface Principals {
   /** Rejects with MalformedPolicyDocument for a user or role that does not exist. */
   toIds(policy: string): Promise<string>;
   toArns(policy: string): Promise<string>;
-  /** Returns the unique id of the account, user, role or session that an ARN names. Undefined if it does not exist. */
+  /**
+   * Returns the unique id of the account, user, role or session that an ARN names. Undefined if it does not
+   * exist.
+   */
   idOf(arn: string): Promise<string | undefined>;
   /** Returns the ARN for a unique id, or the id itself if the user or role was deleted. */
   arnOf(id: string): Promise<string>;

@@ -1,13 +1,14 @@
 /**
- * Lineage of key material: append-only records of where a material was generated, moved and destroyed, which the
- * custody report reads. Rows of table `lineage`, `<account>/<region>/<key id>/<material id>/<time>-<event>`, written
- * once and never deleted. Events that can repeat end in `<time>-<version>-<event>`, with the version of the key's row
- * after the event, so that events within one millisecond stay in order.
+ * Lineage of key material: append-only records of where a material was generated, moved and destroyed, which
+ * the custody report reads. Rows of table `lineage`, `<account>/<region>/<key id>/<material
+ * id>/<time>-<event>`, written once and never deleted. Events that can repeat end in
+ * `<time>-<version>-<event>`, with the version of the key's row after the event, so that events within one
+ * millisecond stay in order.
  *
- * The table also holds two indexes. `<account>/fingerprint/<fingerprint>/<region>/<key id>/<material id>` finds equal
- * material within an account; `fingerprint` cannot collide with a Region.
- * `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that imported an
- * HSM's export (see export-receipts.ts).
+ * The table also holds two indexes. `<account>/fingerprint/<fingerprint>/<region>/<key id>/<material
+ * id>` finds equal material within an account; `fingerprint` cannot collide with a Region.
+ * `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that
+ * imported an HSM's export (see export-receipts.ts).
  */
 
 import { type AccountId, accountRegionPrefix } from '../../../base/ids.ts';
@@ -20,8 +21,8 @@ import type { KeyRecord } from './key.ts';
 import type { StoredKey } from './keys.ts';
 
 /**
- * A place that holds the material, and the key that protects it there (`clear` for none). `outside` stands for the
- * unknown parties that supplied imported material or had it before.
+ * A place that holds the material, and the key that protects it there (`clear` for none). `outside` stands
+ * for the unknown parties that supplied imported material or had it before.
  */
 export interface Holder {
   readonly place: 'engine' | 'store' | 'outside' | `hsm:${string}`;
@@ -55,8 +56,8 @@ export interface HsmExportRecord {
 
 export interface LineageRecord {
   /**
-   * `made`: generated here. `replicated`: copied from a related key. `deleted` and `expired`: imported material was
-   * removed, on demand or at its expiry. `destroyed`: removed with its key.
+   * `made`: generated here. `replicated`: copied from a related key. `deleted` and `expired`: imported
+   * material was removed, on demand or at its expiry. `destroyed`: removed with its key.
    */
   readonly event: 'made' | 'replicated' | 'imported' | 'deleted' | 'expired' | 'destroyed';
   /** Milliseconds since the epoch. */
@@ -130,8 +131,8 @@ export const recordGenerated = (
   );
 
 /**
- * Returns the change that records material copied from a related key. An earlier replica in the same Region may already
- * have indexed its fingerprint.
+ * Returns the change that records material copied from a related key. An earlier replica in the same Region
+ * may already have indexed its fingerprint.
  */
 export async function recordReplicated(
   rows: Rows,
@@ -153,7 +154,9 @@ export async function fingerprintOf(rows: Rows, key: KeyName, materialId: string
   throw new Error(`no lineage has the fingerprint of key material ${materialId}`);
 }
 
-/** Records material that only the HSMs of a cluster have seen. Their lineage identifies it, not a fingerprint. */
+/**
+ * Records material that only the HSMs of a cluster have seen. Their lineage identifies it, not a fingerprint.
+ */
 export function recordGeneratedInHsm(
   key: KeyName,
   materialId: string,
@@ -178,8 +181,8 @@ const indexOnce = async (rows: Rows, id: string): Promise<RowsChange> =>
   (await rows.get(lineageIds, id)) === undefined ? lineageIds.insert(id, {}) : {};
 
 /**
- * Returns the change that records an import. `before` lists the holders in an HSM's receipt; without one, the material
- * came from `outside`. Holders recorded by earlier imports are kept.
+ * Returns the change that records an import. `before` lists the holders in an HSM's receipt; without one, the
+ * material came from `outside`. Holders recorded by earlier imports are kept.
  */
 export async function recordImported(
   rows: Rows,
@@ -205,7 +208,8 @@ const arrivalRowId = (wrappedHash: string, key: KeyName, materialId: string) =>
   `${arrivalPrefix(wrappedHash)}${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
 /**
- * Returns `<account>/<region>/<key id>/<material id>` of every key of this server that imported these wrapped bytes.
+ * Returns `<account>/<region>/<key id>/<material id>` of every key of this server that imported these wrapped
+ * bytes.
  */
 export const importsOf = (rows: Rows, wrappedHash: string): Promise<readonly string[]> =>
   Array.fromAsync(scanAll(rows, lineageIds, arrivalPrefix(wrappedHash)), ({ id }) =>
@@ -221,8 +225,8 @@ export async function* allImports(rows: Rows): AsyncGenerator<{ account: string;
 }
 
 /**
- * Returns the change that records the removal of material from engine and store. Other holders stay on record, except
- * HSMs if `erasure` confirms that all of them erased it.
+ * Returns the change that records the removal of material from engine and store. Other holders stay on
+ * record, except HSMs if `erasure` confirms that all of them erased it.
  */
 export async function recordDestroyed(
   rows: Rows,

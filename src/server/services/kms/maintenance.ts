@@ -42,8 +42,8 @@ export async function rotateWhenDue(timer: KeyTimer, kms: Kms): Promise<void> {
 }
 
 /**
- * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its tokens, import keys,
- * aliases, grants and its own row, but keeps its lineage.
+ * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its tokens,
+ * import keys, aliases, grants and its own row, but keeps its lineage.
  */
 export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Promise<void> {
   const stored = await find(timer, kms);
@@ -80,8 +80,8 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
 }
 
 /**
- * HSMs erase material at once, even if the commit that deletes the key then fails. So this earlier commit rules out
- * CancelKeyDeletion, or conflicts with it.
+ * HSMs erase material at once, even if the commit that deletes the key then fails. So this earlier commit
+ * rules out CancelKeyDeletion, or conflicts with it.
  */
 function makeDeletionFinal(stored: StoredKey, kms: Kms): Promise<void> {
   const key = stored.value;
@@ -96,8 +96,8 @@ function makeDeletionFinal(stored: StoredKey, kms: Kms): Promise<void> {
 }
 
 /**
- * Returns the change that removes a destroyed key from its related keys. This can start the waiting period of a primary
- * key that was pending replica deletion.
+ * Returns the change that removes a destroyed key from its related keys. This can start the waiting period of
+ * a primary key that was pending replica deletion.
  */
 async function detachFromRelatedKeys(destroyed: KeyRecord, time: number, kms: Kms): Promise<RowsChange> {
   const changes = (await relatedKeys(destroyed, kms)).map((related) => {
@@ -114,8 +114,8 @@ async function detachFromRelatedKeys(destroyed: KeyRecord, time: number, kms: Km
 }
 
 /**
- * Erases imported material that has expired by `now`, a trusted clock reading. The material has been unusable since its
- * expiry; this makes it unrecoverable.
+ * Erases imported material that has expired by `now`, a trusted clock reading. The material has been unusable
+ * since its expiry; this makes it unrecoverable.
  */
 export async function expireWhenDue(timer: MaterialTimer, now: number, kms: Kms): Promise<void> {
   const stored = await find(timer, kms);

@@ -1,7 +1,7 @@
 /**
- * Key material as stored: one row of table `material` per version, `<account>/<region>/<key id>/<material id>`, holding
- * the token that only the engine opens. For a key in a CloudHSM key store only the location is stored, in the key's own
- * row.
+ * Key material as stored: one row of table `material` per version,
+ * `<account>/<region>/<key id>/<material id>`, holding the token that only the engine opens. For a key in a
+ * CloudHSM key store only the location is stored, in the key's own row.
  */
 
 import { accountRegionPrefix, assertDefined } from '../../../base/ids.ts';
@@ -64,7 +64,9 @@ export class Materials {
     this.#rows = rows;
   }
 
-  /** Returns the material for new ciphertexts. Until a rotation is backed up, that is the previous material. */
+  /**
+   * Returns the material for new ciphertexts. Until a rotation is backed up, that is the previous material.
+   */
   current(key: KeyRecord): MaybePromise<MaterialHandle> {
     const found = this.find(key, this.#usableId(key));
     return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);

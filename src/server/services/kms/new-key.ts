@@ -1,4 +1,7 @@
-/** Builds the rows of a new key: its own and, unless its material will be imported, its first material and lineage. */
+/**
+ * Builds the rows of a new key: its own and, unless its material will be imported, its first material and
+ * lineage.
+ */
 
 import type { KeyKind } from '../../../base/aws/key-specs.ts';
 import { type AccountRegion, type KeyId, keyArn, newKeyId } from '../../../base/ids.ts';
@@ -38,7 +41,10 @@ export interface NewKey {
 /** The delay before checking for an orphaned HSM key. It exceeds the duration of any CreateKey call. */
 const ORPHAN_MS = 10 * 60_000;
 
-/** Generates a key of origin AWS_KMS, and returns the change that stores it. `rotate` enables automatic rotation. */
+/**
+ * Generates a key of origin AWS_KMS, and returns the change that stores it. `rotate` enables automatic
+ * rotation.
+ */
 export function newKey(kms: Kms, traits: NewKeyTraits, when: When, rotate = false): Promise<NewKey> {
   return newKeyInEngine(
     kms,
@@ -107,7 +113,10 @@ export async function newKeyInStore(
   return { record, change: joinChanges(putNewKey(record), made, unchanged) };
 }
 
-/** Generates the engine's material for a key in an external key store, if the proxy has a suitable external key. */
+/**
+ * Generates the engine's material for a key in an external key store, if the proxy has a suitable external
+ * key.
+ */
 export async function newKeyInExternalStore(
   kms: Kms,
   traits: NewKeyTraits,

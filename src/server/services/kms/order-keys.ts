@@ -1,7 +1,7 @@
 /**
- * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of an
- * approved order may call `decrypt`, and a drill on its own copy, which drops the plaintext.
- * It never reaches an HSM, an XKS proxy or a key of another account.
+ * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of
+ * an approved order may call `decrypt`, and a drill on its own copy, which drops the plaintext. It never
+ * reaches an HSM, an XKS proxy or a key of another account.
  */
 
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
@@ -54,7 +54,10 @@ const statements = {
 /** Whether an obstacle is that the key material no longer exists. */
 export const isDestroyedMaterial = (obstacle: Withholding): boolean => obstacle === statements.destroyed;
 
-/** Returns the material that a ciphertext names, '' for RSA, or undefined if it is not a ciphertext of its `KeyId`. */
+/**
+ * Returns the material that a ciphertext names, '' for RSA, or undefined if it is not a ciphertext of its
+ * `KeyId`.
+ */
 export function materialIdOf(given: GivenCiphertext): string | undefined {
   const { KeyId, CiphertextBlob, EncryptionAlgorithm = 'SYMMETRIC_DEFAULT', EncryptionContext = {} } = given;
   if (EncryptionAlgorithm !== 'SYMMETRIC_DEFAULT')
@@ -72,7 +75,10 @@ export class OrderKeys {
     this.#clock = clock;
   }
 
-  /** Returns why an order on `account` cannot use the material, or undefined. An empty id means the current one. */
+  /**
+   * Returns why an order on `account` cannot use the material, or undefined. An empty id means the current
+   * one.
+   */
   async obstacle(account: AccountId, keyArn: string, materialId: string): Promise<Withholding | undefined> {
     const found = await this.#find(account, keyArn, materialId);
     return 'reason' in found ? found : undefined;

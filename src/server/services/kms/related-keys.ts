@@ -1,7 +1,7 @@
 /**
- * Multi-Region keys (KMS developer guide, "Multi-Region keys in AWS KMS"). The primary key and its replicas each have a
- * row of their own, which repeats the shared properties: Regions, key material and rotation. A change to any of these
- * commits the rows of all related keys together, so that they never differ.
+ * Multi-Region keys (KMS developer guide, "Multi-Region keys in AWS KMS"). The primary key and its replicas
+ * each have a row of their own, which repeats the shared properties: Regions, key material and rotation. A
+ * change to any of these commits the rows of all related keys together, so that they never differ.
  */
 
 import { keyArn, type Region } from '../../../base/ids.ts';
@@ -58,8 +58,8 @@ export async function replaceWithRelatedKeys(
 }
 
 /**
- * Returns the properties that a related key shares with `key`. Each key tracks its imports separately, so their status
- * comes from `own`, the related key's materials.
+ * Returns the properties that a related key shares with `key`. Each key tracks its imports separately, so
+ * their status comes from `own`, the related key's materials.
  */
 export const withSharedFields = (own: readonly Material[], key: KeyRecord) => ({
   ...(key.regions !== undefined && { regions: key.regions }),
@@ -89,8 +89,8 @@ export const withPrimary = (regions: RelatedRegions, primary: Region): RelatedRe
 });
 
 /**
- * Returns the Regions after the key in `gone` was destroyed. If it was the primary key, the first replica is promoted;
- * that can happen only in a restored store.
+ * Returns the Regions after the key in `gone` was destroyed. If it was the primary key, the first replica is
+ * promoted; that can happen only in a restored store.
  */
 export function withoutRegion({ primary, replicas }: RelatedRegions, gone: Region): RelatedRegions {
   const [first = primary, ...others] = replicas;

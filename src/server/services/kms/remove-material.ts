@@ -1,4 +1,7 @@
-/** Removes key material from the engines and the store. Afterwards, `kms.erase` makes deleted rows unrecoverable. */
+/**
+ * Removes key material from the engines and the store. Afterwards, `kms.erase` makes deleted rows
+ * unrecoverable.
+ */
 
 import type { MaterialId } from '../../../base/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
@@ -16,7 +19,8 @@ import { withoutMaterial } from './rules/imported-material.ts';
 const RETRY_MS = 60_000;
 
 /**
- * Removes the material from its backend at once, and returns the change that deletes its token and updates its lineage.
+ * Removes the material from its backend at once, and returns the change that deletes its token and updates
+ * its lineage.
  */
 export async function dropMaterial(
   kms: Kms,
@@ -36,7 +40,10 @@ export async function dropMaterial(
   return joinChanges(deletion, retry, expiry, await recordDestroyed(kms.rows, key, id, why, when, erasure));
 }
 
-/** Like `dropMaterial`, for imported material of a key that continues to exist. The change also updates the key. */
+/**
+ * Like `dropMaterial`, for imported material of a key that continues to exist. The change also updates the
+ * key.
+ */
 export async function removeMaterial(
   kms: Kms,
   stored: StoredKey,

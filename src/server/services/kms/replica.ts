@@ -17,7 +17,10 @@ import { withState } from './rules/imported-material.ts';
 
 export type ReplicaTraits = { readonly region: Region } & Pick<KeyRecord, 'description' | 'policy' | 'tags'>;
 
-/** Builds a replica's record. `traits` are its independent properties. Imported material must be imported again. */
+/**
+ * Builds a replica's record. `traits` are its independent properties. Imported material must be imported
+ * again.
+ */
 export function replicaOf(primary: KeyRecord, traits: ReplicaTraits, time: number): KeyRecord {
   const { grants: _, ...key } = withoutDeletion(primary);
   const regions = withReplica(regionsOf(primary), traits.region);

@@ -1,6 +1,6 @@
 /**
- * Limits how many requests an account can send in a second (KMS developer guide, "Request quotas"). Each node counts in
- * its own memory, by account, Region and quota.
+ * Limits how many requests an account can send in a second (KMS developer guide, "Request quotas"). Each node
+ * counts in its own memory, by account, Region and quota.
  */
 
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
@@ -27,7 +27,9 @@ export class RequestQuotas {
     this.#isOn = isOn;
   }
 
-  /** Counts a request, or throws ThrottlingException. `key` is the request's key, and `spec` its KeyPairSpec. */
+  /**
+   * Counts a request, or throws ThrottlingException. `key` is the request's key, and `spec` its KeyPairSpec.
+   */
   count(call: ServiceCall, key: KeyRecord | undefined, spec: unknown): void {
     if (!this.#isOn() || this.#counted.has(call)) return;
     this.#counted.add(call);

@@ -1,7 +1,7 @@
 /**
- * The rows of the operation table. A row declares what the pipeline and the wrapper in behaviour.ts do before an
- * operation's own function runs: which member names the key and in which forms, in which states and with which action
- * it may be used, and which request parameters the journal shows.
+ * The rows of the operation table. A row declares what the pipeline and the wrapper in behaviour.ts do before
+ * an operation's own function runs: which member names the key and in which forms, in which states and with
+ * which action it may be used, and which request parameters the journal shows.
  */
 
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -17,7 +17,9 @@ import type { KeyRule } from './rules/key-rule.ts';
 export interface Common<Input> {
   readonly action: KeyRule['action'];
   readonly readOnly: boolean;
-  /** Input members that CloudTrail shows as request parameters. Never plaintext, ciphertext, keys or tokens. */
+  /**
+   * Input members that CloudTrail shows as request parameters. Never plaintext, ciphertext, keys or tokens.
+   */
   readonly audit: readonly (keyof Input & string)[];
   /** Maps each condition key of the request to the input member that holds its value. */
   readonly conditions?: ConditionMembers<keyof Input & string>;
@@ -27,14 +29,19 @@ export interface Common<Input> {
   check?(input: Input): void;
 }
 
-/** An operation on the key that one input member names. `Usage` narrows the key that `run` receives to `usage`. */
+/**
+ * An operation on the key that one input member names. `Usage` narrows the key that `run` receives to
+ * `usage`.
+ */
 export interface KeyRow<Input, Output, Usage extends KeyUsageType = KeyUsageType>
   extends Common<Input>,
     KeyRule {
   readonly kind: 'key';
   readonly key: keyof Input & string;
   readonly forms: KeyForms;
-  /** The input member that names an algorithm, which the key must support. It defaults to SYMMETRIC_DEFAULT. */
+  /**
+   * The input member that names an algorithm, which the key must support. It defaults to SYMMETRIC_DEFAULT.
+   */
   readonly algorithm?: keyof Input & string;
   run(
     input: Input,

@@ -1,6 +1,6 @@
 /**
- * Durable timers for keys, material and key stores. Each method returns row writes, to be committed with the change
- * that needs the timer. `due` is in milliseconds since the epoch.
+ * Durable timers for keys, material and key stores. Each method returns row writes, to be committed with the
+ * change that needs the timer. `due` is in milliseconds since the epoch.
  */
 import type { AccountRegion } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';

@@ -2,7 +2,10 @@ import { bytesOf } from '../../platform/database/charges.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
-/** Reads the account's sums in the ledger. The default share is not given in bytes, which would reveal what others store. */
+/**
+ * Reads the account's sums in the ledger. The default share is not given in bytes, which would reveal what
+ * others store.
+ */
 export const getAccountUsage = operation('GetAccountUsage', {
   on: noResource,
   accepts: 'all',

@@ -1,4 +1,7 @@
-/** Lockholm's own API, by which a tenant reads its log and asks custody questions: docs/internals/decisions/custody-reach.md#a-tenants-report. */
+/**
+ * Lockholm's own API, by which a tenant reads its log and asks custody questions:
+ * docs/internals/decisions/custody-reach.md#a-tenants-report.
+ */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -141,10 +144,12 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
-    // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing alone.
+    // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing
+    // alone.
     GetVolumeConnection: 'none',
     RevokeVolumeConnection: 'none',
-    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one there.
+    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one
+    // there.
     AddHsmMachine: 'none',
     DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
@@ -155,7 +160,8 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     DescribeKeyBackup: 'none',
     // An image needs the recovery key and the unlock code, which the report follows in the backup itself.
     GetHsmImage: 'none',
-    // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
+    // The link's session is the caller's own credential in another form: it has the same rights, and ends
+    // with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',
     EndConsoleSession: 'none',
@@ -173,7 +179,8 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     GiveUpHsm: 'allowed',
     GiveUpHsmMachine: 'allowed',
   },
-  // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
+  // The console checks no proofs. The others would give a new link, a volume's content, or the next root
+  // access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
     ...['GetAccountLaw', 'PutAccountLaw', 'GetAccountUsage'],

@@ -1,4 +1,7 @@
-/** A tenant's view of the custodians: their rules, the actions on its account, and the orders of which it has notice. */
+/**
+ * A tenant's view of the custodians: their rules, the actions on its account, and the orders of which it has
+ * notice.
+ */
 
 import { makePageToken, parsePageToken, takePage } from '../../../base/aws/paging.ts';
 import type * as model from '../../../base/aws/shapes/lockholm.ts';

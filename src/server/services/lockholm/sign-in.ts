@@ -43,7 +43,10 @@ export const redeemSignInLink = operation('RedeemSignInLink', {
   },
 });
 
-/** Ends the session that signs the request, whatever its policies say. For any other credential it changes nothing. */
+/**
+ * Ends the session that signs the request, whatever its policies say. For any other credential it changes
+ * nothing.
+ */
 export const endConsoleSession = operation('EndConsoleSession', {
   ...row,
   on: anyCaller,

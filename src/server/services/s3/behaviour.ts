@@ -80,7 +80,10 @@ interface Resolved {
   readonly refused?: ReadonlyMap<ObjectName, ServiceError>;
   readonly may: S3Target['may'];
   readonly mayFrom?: NonNullable<S3Target['mayFrom']>;
-  /** The error to throw if the object is missing and the caller may learn that, even without permission to read it. */
+  /**
+   * The error to throw if the object is missing and the caller may learn that, even without permission to
+   * read it.
+   */
   readonly missing?: ServiceError | undefined;
 }
 
@@ -215,8 +218,8 @@ function behaviourOf(
 }
 
 /**
- * Returns NoSuchKey if the request reads a missing object and the caller may list the bucket. S3 returns that error
- * even if the caller would not be allowed to read the object.
+ * Returns NoSuchKey if the request reads a missing object and the caller may list the bucket. S3 returns that
+ * error even if the caller would not be allowed to read the object.
  */
 async function knownMissing(
   { action, readOnly }: S3Operation,
@@ -261,9 +264,9 @@ async function checkMayKnow(
 }
 
 /**
- * Returns the bucket policy if it applies to this call. The owner's root user can always read, replace and delete the
- * policy, which prevents a permanent lockout (S3 user guide, "Bucket policies"). With RestrictPublicBuckets, a public
- * policy grants other accounts nothing ("Blocking public access").
+ * Returns the bucket policy if it applies to this call. The owner's root user can always read, replace and
+ * delete the policy, which prevents a permanent lockout (S3 user guide, "Bucket policies"). With
+ * RestrictPublicBuckets, a public policy grants other accounts nothing ("Blocking public access").
  */
 async function policyFor(
   { action }: Pick<S3Operation, 'action'>,
@@ -291,7 +294,10 @@ const headerIn = (headers: readonly string[], name: string): string | undefined 
   return at === -1 ? undefined : headers[at + 1];
 };
 
-/** Authorises each object of a batch separately, and returns the denials. `bucket` is the target of the request. */
+/**
+ * Authorises each object of a batch separately, and returns the denials. `bucket` is the target of the
+ * request.
+ */
 async function refusedObjects(
   { action, versionAction = action }: S3Operation,
   objects: readonly ObjectName[],
@@ -333,7 +339,10 @@ async function isAllowed(call: S3Call, target: Target, { authorizer }: S3): Prom
 const isRefusal = (error: unknown): error is ServiceError =>
   error instanceof ServiceError && error.code === 'AccessDeniedException';
 
-/** Returns the bucket. Throws if it does not exist, is not owned by the expected owner, or is in another Region. */
+/**
+ * Returns the bucket. Throws if it does not exist, is not owned by the expected owner, or is in another
+ * Region.
+ */
 async function requireBucket(
   { anyRegion }: Pick<S3Operation, 'anyRegion'>,
   { bucket: name, owner }: Pick<S3Input, 'bucket' | 'owner'>,

@@ -1,4 +1,7 @@
-/** Under a legal order, each version of an object is one item. Delete markers and unfinished uploads are not items. */
+/**
+ * Under a legal order, each version of an object is one item. Delete markers and unfinished uploads are not
+ * items.
+ */
 
 import { ServiceError } from '../../../base/errors.ts';
 import type {

@@ -140,8 +140,8 @@ async function applyPolicy(place: string, { policy }: InitBucket, calls: InitCal
 }
 
 /**
- * Stores an object unless it exists, because the program under test may have changed it. `file` is relative to
- * `folder`.
+ * Stores an object unless it exists, because the program under test may have changed it. `file` is relative
+ * to `folder`.
  */
 async function applyObject(
   bucket: string,
@@ -158,7 +158,10 @@ async function applyObject(
   await send(calls, 'PUT', place, content, type === undefined ? {} : { 'content-type': type });
 }
 
-/** Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever their policy. */
+/**
+ * Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever
+ * their policy.
+ */
 async function send(
   calls: InitCalls,
   method: 'GET' | 'HEAD' | 'PUT',

@@ -8,8 +8,8 @@ import { accessDenied, invalidArgument } from './errors.ts';
 const passed = ['ThrottlingException'];
 
 /**
- * Wraps `invoke` so that denials become AccessDenied, server faults ServiceUnavailable, and other errors `KMS.<code>`.
- * Anonymous callers are refused.
+ * Wraps `invoke` so that denials become AccessDenied, server faults ServiceUnavailable, and other errors
+ * `KMS.<code>`. Anonymous callers are refused.
  */
 export const translateKmsErrors =
   (invoke: InvokeKms): InvokeKms =>

@@ -56,7 +56,8 @@ async function openFolder(
     open.close(),
   );
   const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
-  // List the files before any request can write one. They are compared with the rows later, in the background.
+  // List the files before any request can write one. They are compared with the rows later, in the
+  // background.
   const found = { files: await files.list(), packs: await packs.sizes() };
   return {
     store: folderStore(files, packs, threads),

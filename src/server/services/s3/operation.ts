@@ -47,8 +47,8 @@ export interface S3Operation<Input = unknown> {
   /** The size limit in bytes of a document that is read with `parseLongXml`. */
   readonly bodyLimit?: number;
   /**
-   * Set if the response may start before the operation ends. A later failure is then reported with status 200 (S3 API
-   * reference, "CopyObject").
+   * Set if the response may start before the operation ends. A later failure is then reported with status 200
+   * (S3 API reference, "CopyObject").
    */
   readonly isLong?: true;
   decode(request: S3Request): Input | Promise<Input>;
@@ -70,11 +70,16 @@ export interface S3Operation<Input = unknown> {
   removedBucketTags?(input: Input): readonly string[];
   /** Request parameters for the journal, in addition to bucket and key. */
   audit?(input: Input): JsonObject;
-  /** `target.bucket` is defined unless the operation is on the service or an account, or creates the bucket. */
+  /**
+   * `target.bucket` is defined unless the operation is on the service or an account, or creates the bucket.
+   */
   run(input: Input, target: S3Target, call: S3Call, s3: S3): Promise<S3Answer> | S3Answer;
 }
 
-/** Defines an operation, and erases its input type so that it fits the table. The default action is `s3:<name>`. */
+/**
+ * Defines an operation, and erases its input type so that it fits the table. The default action is
+ * `s3:<name>`.
+ */
 export function operation<Input>(name: string, row: Omit<S3Operation<Input>, 'name'>): S3Operation;
 export function operation<Input>(
   name: keyof typeof effects,

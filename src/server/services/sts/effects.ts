@@ -1,6 +1,9 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** A federated user has a name of the caller’s choice. Conditions on session tags count as met, so tags add nothing. */
+/**
+ * A federated user has a name of the caller’s choice. Conditions on session tags count as met, so tags add
+ * nothing.
+ */
 export const effects = {
   AssumeRole: 'becomes',
   AssumeRoleWithWebIdentity: 'becomes',

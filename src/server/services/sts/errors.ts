@@ -19,7 +19,8 @@ export const invalidToken = (message: string): ServiceError =>
 export const issuerFailed = (message: string): ServiceError =>
   new ServiceError('IDPCommunicationError', message);
 /**
- * Throws if the request has MFA parameters. MFA is not supported, and ignoring a code would imply that it was valid.
+ * Throws if the request has MFA parameters. MFA is not supported, and ignoring a code would imply that it was
+ * valid.
  */
 export function refuseMfa({ SerialNumber, TokenCode }: MfaCode): void {
   if (SerialNumber !== undefined && TokenCode !== undefined)

@@ -70,7 +70,10 @@ function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
   return { ...row, bind: (sts, action) => record(row.bind(sts, action), sts) };
 }
 
-/** Returns the ids that link this event to the new session's events. The secret and token are never journalled. */
+/**
+ * Returns the ids that link this event to the new session's events. The secret and token are never
+ * journalled.
+ */
 function sessionElements({
   Credentials: made,
   AssumedRoleUser: user,

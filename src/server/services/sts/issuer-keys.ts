@@ -1,6 +1,6 @@
 /**
- * Fetches the public keys of OpenID Connect issuers (OpenID Connect Discovery 1.0, section 4). An issuer may misbehave,
- * so response time and size are limited and redirects are refused.
+ * Fetches the public keys of OpenID Connect issuers (OpenID Connect Discovery 1.0, section 4). An issuer may
+ * misbehave, so response time and size are limited and redirects are refused.
  */
 import { createRemoteJWKSet, customFetch, type JWTVerifyGetKey } from 'jose';
 import type { Clock } from '../../../base/clock.ts';
@@ -10,7 +10,9 @@ const TIMEOUT_MS = 5_000;
 const MAX_BYTES = 256 * 1024;
 /** How long the discovered URL of an issuer's keys is cached. */
 const DISCOVERY_MS = 3_600_000;
-/** An unknown key id triggers a refetch. Any client can invent ids, so refetches are at least this far apart. */
+/**
+ * An unknown key id triggers a refetch. Any client can invent ids, so refetches are at least this far apart.
+ */
 const COOLDOWN_MS = 1_000;
 
 interface Discovered {
@@ -27,7 +29,10 @@ export class IssuerKeys {
     this.#clock = clock;
   }
 
-  /** `issuer` MUST be one that the operator allows. Rejects with IDPCommunicationError or InvalidIdentityToken. */
+  /**
+   * `issuer` MUST be one that the operator allows. Rejects with IDPCommunicationError or
+   * InvalidIdentityToken.
+   */
   get(issuer: string): Promise<JWTVerifyGetKey> {
     const now = this.#clock.now();
     const known = this.#known.get(issuer);
@@ -72,7 +77,8 @@ async function boundedFetch(url: string, init: RequestInit): Promise<Response> {
     return new Response(Buffer.concat(chunks));
   } catch (error) {
     const { message, cause } = error as Error;
-    // `fetch` reports only "fetch failed". The real reason, such as an untrusted certificate, is in the cause.
+    // `fetch` reports only "fetch failed". The real reason, such as an untrusted certificate, is in the
+    // cause.
     const reason = cause instanceof Error ? cause.message : message;
     throw issuerFailed(`${url} of the identity provider could not be read: ${reason}`);
   }

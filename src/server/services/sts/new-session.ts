@@ -13,7 +13,10 @@ import type { Sts } from './sts.ts';
 
 /** Managed session policies (STS API reference, "AssumeRole"). */
 const MAX_MANAGED = 10;
-/** Characters of the inline policy and the ARNs of managed ones together (IAM user guide, "IAM and AWS STS quotas"). */
+/**
+ * Characters of the inline policy and the ARNs of managed ones together (IAM user guide, "IAM and AWS STS
+ * quotas").
+ */
 const MAX_POLICIES = 2048;
 
 interface SessionRequest {
@@ -35,8 +38,8 @@ const tooLarge = (size: number, limit: number): ServiceError =>
   );
 
 /**
- * Validates session policies and tags, and returns them as claims. Throws MalformedPolicyDocument, ValidationError,
- * PackedPolicyTooLarge, InvalidParameterValue, NoSuchEntity or InvalidInput.
+ * Validates session policies and tags, and returns them as claims. Throws MalformedPolicyDocument,
+ * ValidationError, PackedPolicyTooLarge, InvalidParameterValue, NoSuchEntity or InvalidInput.
  */
 export async function sessionLimits(
   { Policy = '', PolicyArns = [], Tags = [] }: SessionRequest,

@@ -17,7 +17,10 @@ export interface Sts {
   readonly sessionKeys: () => SessionKeys;
   readonly directory: Directory;
   readonly refusals: Audit['refusals'];
-  /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */
+  /**
+   * AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes
+   * roles.
+   */
   readonly rootMayAssumeRoles: boolean;
 }
 

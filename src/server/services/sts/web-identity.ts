@@ -1,6 +1,6 @@
 /**
- * Verifies the token that authenticates AssumeRoleWithWebIdentity. The operator must allow its issuer, the role's
- * account must have a provider for that issuer, and the provider must list the token's audience.
+ * Verifies the token that authenticates AssumeRoleWithWebIdentity. The operator must allow its issuer, the
+ * role's account must have a provider for that issuer, and the provider must list the token's audience.
  */
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import type { WebIdentity } from '../../../base/aws/call.ts';
@@ -33,7 +33,10 @@ const CLOCK_TOLERANCE = 300;
 const MAX_AGE = 86_400;
 const AWS_CLAIMS = 'https://aws.amazon.com/';
 
-/** Checks the operator's allowlist before any fetch, so clients cannot make the server contact arbitrary hosts. */
+/**
+ * Checks the operator's allowlist before any fetch, so clients cannot make the server contact arbitrary
+ * hosts.
+ */
 export class WebIdentityVerifier {
   readonly #parts: WebIdentityParts;
   readonly #keys: IssuerKeys;
@@ -77,7 +80,8 @@ export class WebIdentityVerifier {
     });
     // Like AWS, grant no tolerance here: a token that has expired may have leaked.
     if (payload.exp === undefined || payload.exp <= now) throw expired(payload, now);
-    // The authorised party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC federation").
+    // The authorised party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC
+    // federation").
     const audience = [payload.azp ?? payload.aud]
       .flat()
       .find((each): each is string => typeof each === 'string' && audiences.includes(each));
@@ -94,9 +98,9 @@ export class WebIdentityVerifier {
 }
 
 /**
- * Returns the claims by the names in condition keys. A member of an object is named like `google/organization_number`.
- * Condition keys ignore case, so it throws if two claims have one key: a claim that the user chooses, such as `Team`,
- * could satisfy a condition on the issuer's `team`.
+ * Returns the claims by the names in condition keys. A member of an object is named like
+ * `google/organization_number`. Condition keys ignore case, so it throws if two claims have one key: a claim
+ * that the user chooses, such as `Team`, could satisfy a condition on the issuer's `team`.
  */
 function comparable(payload: JWTPayload): WebIdentity['claims'] {
   const claims = new Map<string, readonly string[]>();

@@ -10,7 +10,10 @@ export interface Changed {
   readonly FailedResourcesMap: Readonly<Record<string, FailureInfo>>;
 }
 
-/** Applies `change` to each distinct ARN. Returns the resources that failed, each with the error of its service. */
+/**
+ * Applies `change` to each distinct ARN. Returns the resources that failed, each with the error of its
+ * service.
+ */
 export async function changeEach(
   arns: readonly string[],
   call: ServiceCall,

@@ -18,8 +18,8 @@ const sizeOf = ({ items }: DistinctTags): number =>
 export const distinctTagsCache = (): LruCache<DistinctTags> => new LruCache({ bytes: 16 * MIB, sizeOf });
 
 /**
- * Returns one page of the distinct strings that `valuesOf` extracts from tags. The first page always scans the
- * resources; later pages may come from a scan up to five minutes old.
+ * Returns one page of the distinct strings that `valuesOf` extracts from tags. The first page always scans
+ * the resources; later pages may come from a scan up to five minutes old.
  */
 export async function distinctPage(
   what: string,

@@ -1,4 +1,7 @@
-/** The taggable resource types of all services. Reads use the database; changes go through the resource's service. */
+/**
+ * The taggable resource types of all services. Reads use the database; changes go through the resource's
+ * service.
+ */
 
 import { tagEntries } from '../../platform/auth/tag-conditions.ts';
 import type { OperationRequest, ServiceCall } from '../../platform/service/operation.ts';

@@ -18,7 +18,10 @@ export interface Step {
 /** Rows that are read at once. */
 const BATCH = 500;
 
-/** Yields each tagged resource after `start`, source by source, and a step without a resource after each batch. */
+/**
+ * Yields each tagged resource after `start`, source by source, and a step without a resource after each
+ * batch.
+ */
 export async function* walkTaggedResources(
   sources: readonly ResourceSource[],
   accountRegion: AccountRegion,
@@ -46,7 +49,9 @@ const listing = ({ account, region }: AccountRegion): string => `tagged resource
 export const pageTokenAt = (accountRegion: AccountRegion, { type, id }: Position): string =>
   makePageToken(listing(accountRegion), type, id);
 
-/** Returns undefined for an empty token, which stands for the first page. Throws InvalidParameterException. */
+/**
+ * Returns undefined for an empty token, which stands for the first page. Throws InvalidParameterException.
+ */
 export function parsePosition(accountRegion: AccountRegion, token = ''): Position | undefined {
   if (token === '') return undefined;
   const [type, id] = parsePageToken(listing(accountRegion), token) ?? [];

@@ -1,4 +1,6 @@
-/** Converts between the proxy's ciphertexts and those of a KMS key: docs/internals/formats/xks-ciphertext.md. */
+/**
+ * Converts between the proxy's ciphertexts and those of a KMS key: docs/internals/formats/xks-ciphertext.md.
+ */
 
 import { createHash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../../base/crypto/gcm.ts';
@@ -23,7 +25,10 @@ export function encodeMetadata(materialId: string): Buffer {
   return metadata;
 }
 
-/** Returns the beginning of the key material id, in hexadecimal, or undefined if the metadata is not of this format. */
+/**
+ * Returns the beginning of the key material id, in hexadecimal, or undefined if the metadata is not of this
+ * format.
+ */
 export const parseMetadata = (metadata: Uint8Array): string | undefined =>
   metadata.length === 1 + ID_SIZE && metadata[0] === VERSION
     ? Buffer.from(metadata).toString('hex', 1)
@@ -51,7 +56,10 @@ export const splitBlob = (blob: Uint8Array, ciphertextMetadata: Uint8Array): Xks
 export const joinBlob = (name: Uint8Array, parts: XksCiphertext): Buffer =>
   Buffer.concat([name, parts.initializationVector, parts.ciphertext, parts.authenticationTag]);
 
-/** XKS proxy API specification, appendix C, "Ciphertext Data Integrity Value (CDIV) Implementation Guidelines". */
+/**
+ * XKS proxy API specification, appendix C, "Ciphertext Data Integrity Value (CDIV) Implementation
+ * Guidelines".
+ */
 export const integrityValue = (aad: Uint8Array, parts: XksCiphertext): Buffer =>
   createHash('sha256')
     .update(aad)

@@ -1,4 +1,7 @@
-/** The credentials of proxies. They have a table of their own, so they sign no call of the main port, nor the reverse. */
+/**
+ * The credentials of proxies. They have a table of their own, so they sign no call of the main port, nor the
+ * reverse.
+ */
 
 import type { Caller } from '../../../base/aws/call.ts';
 import { PARTITION } from '../../../base/ids.ts';

@@ -4,7 +4,10 @@ import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '../kms/index.ts';
 
-/** Returns the target for an action on a key of the caller's account. The key's policy binds the root user too. */
+/**
+ * Returns the target for an action on a key of the caller's account. The key's policy binds the root user
+ * too.
+ */
 export const keyTarget = (
   key: KeyRecord,
   action: string,

@@ -1,6 +1,6 @@
 /**
- * Proxies for AWS's external key stores: docs/use/xks-proxy.md. Tenants manage them with this service, on the main port.
- * `calls/` has the calls of AWS KMS, which only the listener of `--xks-listen` serves.
+ * Proxies for AWS's external key stores: docs/use/xks-proxy.md. Tenants manage them with this service, on the
+ * main port. `calls/` has the calls of AWS KMS, which only the listener of `--xks-listen` serves.
  */
 
 import * as model from '../../../base/aws/shapes/xks.ts';

@@ -1,4 +1,6 @@
-/** A proxy is one row with its keys and the ids of its credentials, so that any two changes of it conflict. */
+/**
+ * A proxy is one row with its keys and the ids of its credentials, so that any two changes of it conflict.
+ */
 
 import type { Usage } from '../../../base/aws/shapes/xks.ts';
 import { ServiceError } from '../../../base/errors.ts';

@@ -1,4 +1,7 @@
-/** A single server whose whole disk was put back, as by the snapshot of a virtual machine, or whose copy has run elsewhere. */
+/**
+ * A single server whose whole disk was put back, as by the snapshot of a virtual machine, or whose copy has
+ * run elsewhere.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
@@ -36,7 +39,8 @@ test('the server is held, and one command rolls it forward', async () => {
     started.adopt(await startProcess({ data, args }), async (open) => void (await open.stop()));
   const first = await start();
   const credentials = await createRootKey(data);
-  // The log's ids count as a change. Otherwise any later server creates them that runs when a checkpoint is due.
+  // The log's ids count as a change. Otherwise any later server creates them that runs when a checkpoint is
+  // due.
   await callOperator(data, 'CreateCheckpoint', {});
   await first.stop();
   for (const copy of [snapshot, join(folder, 'diverged')]) await cp(data, copy, { recursive: true });

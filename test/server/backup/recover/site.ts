@@ -1,4 +1,7 @@
-/** Nodes on a PostgreSQL that fails over to an asynchronous standby, and a ledger of what they have acknowledged. */
+/**
+ * Nodes on a PostgreSQL that fails over to an asynchronous standby, and a ledger of what they have
+ * acknowledged.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -71,8 +74,9 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
       return standby;
     },
     /**
-     * Ends the primary after `calls`, and returns a standby that lacks their events, but no checkpoint. The leader signs
-     * one each minute, and losing that needs a person. So if the tree has changed meanwhile, this starts again.
+     * Ends the primary after `calls`, and returns a standby that lacks their events, but no checkpoint. The
+     * leader signs one each minute, and losing that needs a person. So if the tree has changed meanwhile,
+     * this starts again.
      */
     async crashLosingOnlyEvents(calls: () => Promise<unknown>): Promise<TestPostgres> {
       const tree = "SELECT id, version FROM lockholm.stored_row WHERE tbl = 'log-tree' ORDER BY id";

@@ -1,4 +1,6 @@
-/** Runs `lockholm recover` against a socket with prepared answers, and records the operations that it calls. */
+/**
+ * Runs `lockholm recover` against a socket with prepared answers, and records the operations that it calls.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { chownSync, existsSync, statSync } from 'node:fs';

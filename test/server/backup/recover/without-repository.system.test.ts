@@ -1,4 +1,7 @@
-/** Failovers to an asynchronous standby, when only the node knows what was lost. The tests run in order on one site. */
+/**
+ * Failovers to an asynchronous standby, when only the node knows what was lost. The tests run in order on one
+ * site.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -29,7 +29,10 @@ import { deleteRow, overwriteRow } from '../../../support/rows.ts';
 const given: Record<string, unknown> = Object.fromEntries(settingRows.map(({ name }) => [name, null]));
 const inForce = { isDev: false, rulesSerial: 0 };
 
-/** If set, a reload gives this URL once the gate has checked a request, and another withdraws it before the commit. */
+/**
+ * If set, a reload gives this URL once the gate has checked a request, and another withdraws it before the
+ * commit.
+ */
 let smuggledUrl: string | undefined;
 const withReloads = (operation: OperatorOperation): OperatorOperation => ({
   ...operation,

@@ -1,4 +1,6 @@
-/** A requester writes the file, so `approve` must treat it as hostile. Nothing here needs a server or a key. */
+/**
+ * A requester writes the file, so `approve` must treat it as hostile. Nothing here needs a server or a key.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';

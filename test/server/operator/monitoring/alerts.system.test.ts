@@ -1,4 +1,7 @@
-/** Causes faults on one running server, and waits for their alerts in a Prometheus set up as in docs/operate/monitoring.md. */
+/**
+ * Causes faults on one running server, and waits for their alerts in a Prometheus set up as in
+ * docs/operate/monitoring.md.
+ */
 
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';

@@ -12,7 +12,10 @@ await requirePrograms('promtool');
 
 const UP = 'up{job="lockholm"}';
 
-/** A case for promtool: nothing fires before `minute`, and then only this alert. Series have one value a minute. */
+/**
+ * A case for promtool: nothing fires before `minute`, and then only this alert. Series have one value a
+ * minute.
+ */
 const firesAt = (kind: string, minute: number, input: Readonly<Record<string, string>>) => ({
   interval: '1m',
   input_series: Object.entries({ [UP]: '1x60', ...input }).map(([series, values]) => ({ series, values })),

@@ -1,4 +1,6 @@
-/** A listing that is streamed in pages. The tests take the client's place, so they decide when a page is read. */
+/**
+ * A listing that is streamed in pages. The tests take the client's place, so they decide when a page is read.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';

@@ -1,4 +1,7 @@
-/** A small service with everything that the pipeline does for one: reads, changes, conflicts, faults, a stream. */
+/**
+ * A small service with everything that the pipeline does for one: reads, changes, conflicts, faults, a
+ * stream.
+ */
 
 import type { Call, Operation, Service, Target } from '../../../../src/base/aws/call.ts';
 import type { StructureShape } from '../../../../src/base/aws/shape.ts';

@@ -148,7 +148,9 @@ describe('a protocol with a streamed body', () => {
   test('a body may exceed the request timeout, but must not stall', async () => {
     await server.close();
     server = await startServer({ requestMs: 3000 });
-    /** The answer to a body of which this many of five bytes come, one each 700 ms; empty where there is none. */
+    /**
+     * The answer to a body of which this many of five bytes come, one each 700 ms; empty where there is none.
+     */
     const sendSlowly = async (bytes: number): Promise<string> => {
       const socket = connect(server.port, '127.0.0.1').setEncoding('latin1');
       let answer = '';

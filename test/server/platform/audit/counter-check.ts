@@ -37,7 +37,10 @@ class Session {
   }
 }
 
-/** Events are journalled slightly out of order, so numbers wait in a set until all smaller ones have been read. */
+/**
+ * Events are journalled slightly out of order, so numbers wait in a set until all smaller ones have been
+ * read.
+ */
 class Numbers {
   readonly #waiting = new Set<number>();
   #upTo = 0;
@@ -67,7 +70,10 @@ class Numbers {
   }
 }
 
-/** Reads all entries and reports missing, repeated and late use numbers. Copies for other accounts are skipped. */
+/**
+ * Reads all entries and reports missing, repeated and late use numbers. Copies for other accounts are
+ * skipped.
+ */
 export async function checkCounters(entries: AsyncIterable<JournalEntry>): Promise<CounterReport> {
   const sessions = new Map<string, Session>();
   const session = (id: string): Session => {

@@ -94,7 +94,8 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   };
   const early = await check();
   await server.stop();
-  // A segment ends after a day, so the next check is in a new one. Requests must be signed with the same time.
+  // A segment ends after a day, so the next check is in a new one. Requests must be signed with the same
+  // time.
   const env = { NODE_OPTIONS, CLOCK_AHEAD_MS: String(3 * DAY_MS) };
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 3 * DAY_MS });
   server = await startProcess({ data, args, env });

@@ -127,7 +127,10 @@ test('a follower whose snapshot covers all entries, now expired, neither reads n
   assert.deepEqual([read.mock.callCount(), commit.mock.callCount()], [0, 0]);
 });
 
-/** Leads for 60 ticks, of which the tenth begins a segment. Returns the steps that were taken, with their ticks. */
+/**
+ * Leads for 60 ticks, of which the tenth begins a segment. Returns the steps that were taken, with their
+ * ticks.
+ */
 async function lead(retentionDays: number | undefined): Promise<string[]> {
   const term = new AbortController();
   const steps = [] as string[];

@@ -1,4 +1,6 @@
-/** The acceptance suite of src/server/platform/audit/contract.ts, which the journal MUST pass on every store. */
+/**
+ * The acceptance suite of src/server/platform/audit/contract.ts, which the journal MUST pass on every store.
+ */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';

@@ -1,4 +1,7 @@
-/** The journal on its local store. test/server/platform/audit/postgres-journal.system.test.ts runs the same suite on PostgreSQL. */
+/**
+ * The journal on its local store. test/server/platform/audit/postgres-journal.system.test.ts runs the same
+ * suite on PostgreSQL.
+ */
 
 import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';

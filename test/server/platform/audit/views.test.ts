@@ -1,4 +1,7 @@
-/** The follower and its reducers, over a journal in memory. postgres-views.system.test.ts has nodes and a leader. */
+/**
+ * The follower and its reducers, over a journal in memory. postgres-views.system.test.ts has nodes and a
+ * leader.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type EventFacts, JournalError } from '../../../../src/server/platform/audit/contract.ts';

@@ -42,7 +42,8 @@ for (const [name, Statement] of Object.entries(hostile))
     assert.ok(bytes <= compiledSize({ text }), `${bytes} bytes`);
   });
 
-// In V8 a substring refers to its source, which may be a large request. The cache relies on Map to copy its keys.
+// In V8 a substring refers to its source, which may be a large request. The cache relies on Map to copy its
+// keys.
 test('a cached substring does not keep its source alive', () => {
   const cached = memoize(MIB, (text) => text);
   const bytes = retainedBy(() => {

@@ -1,6 +1,6 @@
 /**
- * Compares the condition keys that a running server supplies with AWS's service authorization reference. A key counts
- * as supplied if a Deny that requires its presence stops a request.
+ * Compares the condition keys that a running server supplies with AWS's service authorization reference. A
+ * key counts as supplied if a Deny that requires its presence stops a request.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -163,7 +163,10 @@ const matches = (patterns: readonly string[], text: string): boolean =>
 const isGap = (action: string, key: string): boolean =>
   conditionKeyGaps.some(({ actions, keys }) => matches(actions, action) && matches(keys, key));
 
-/** These keys have a value only for other callers than the one used here: users, chained sessions and services. */
+/**
+ * These keys have a value only for other callers than the one used here: users, chained sessions and
+ * services.
+ */
 const OF_OTHER_CALLERS = [
   'aws:username',
   'aws:SourceIdentity',

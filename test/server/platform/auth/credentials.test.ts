@@ -1,4 +1,7 @@
-/** A credential must get the same answer whichever way it signs: in a header, a URL or a form, or with version 2. */
+/**
+ * A credential must get the same answer whichever way it signs: in a header, a URL or a form, or with
+ * version 2.
+ */
 import assert from 'node:assert/strict';
 import { createHmac, hash, randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';

@@ -8,7 +8,10 @@ import {
   type RequestOf,
 } from '../../../../src/keys/engine/protocol/messages.ts';
 
-/** Derives signing keys from secrets that a test knows, as published vectors need: no real engine takes a secret. */
+/**
+ * Derives signing keys from secrets that a test knows, as published vectors need: no real engine takes a
+ * secret.
+ */
 export class KnownSecrets implements Engine {
   /** Keyed by access key id. */
   readonly secrets: Map<string, string>;

@@ -1,4 +1,6 @@
-/** Tagged resources of every type, and requests for every action with all members that have a condition key. */
+/**
+ * Tagged resources of every type, and requests for every action with all members that have a condition key.
+ */
 
 import { generateKeyPairSync, hash } from 'node:crypto';
 import { operations as hsmModel } from '../../../../src/base/aws/shapes/cloudhsmv2.ts';

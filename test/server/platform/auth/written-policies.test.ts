@@ -1,4 +1,6 @@
-/** How IAM and KMS accept, return and apply policies, in the cases that tools and AWS's own examples rely on. */
+/**
+ * How IAM and KMS accept, return and apply policies, in the cases that tools and AWS's own examples rely on.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { withoutDeletedPrincipals } from '../../../../src/cli/deleted-principals.ts';

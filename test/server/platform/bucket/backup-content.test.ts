@@ -11,7 +11,10 @@ import { contentFile } from '../../../../src/server/services/s3/model/rows.ts';
 const SIZE = 3_000_000;
 const generation = 'a'.repeat(32);
 
-/** Returns whether a backup keeps an object for which the store returns `length` bytes, and how many it writes. */
+/**
+ * Returns whether a backup keeps an object for which the store returns `length` bytes, and how many it
+ * writes.
+ */
 async function copy(length: number) {
   const outcome = { isKept: false, written: 0 };
   const repository = guardRemovals({

@@ -1,4 +1,7 @@
-/** The operator's commands on a server whose content and backups are both in buckets. The tests build on each other. */
+/**
+ * The operator's commands on a server whose content and backups are both in buckets. The tests build on each
+ * other.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { after, test } from 'node:test';

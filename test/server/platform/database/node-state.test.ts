@@ -1,4 +1,7 @@
-/** State in memory that must follow the commits of another node. Here a node is a cache of rows on a common store. */
+/**
+ * State in memory that must follow the commits of another node. Here a node is a cache of rows on a common
+ * store.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { systemClock } from '../../../../src/base/clock.ts';

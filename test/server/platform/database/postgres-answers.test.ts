@@ -1,4 +1,7 @@
-/** What the store makes of PostgreSQL's answers. A script takes the place of the database, so no SQL is tested here. */
+/**
+ * What the store makes of PostgreSQL's answers. A script takes the place of the database, so no SQL is tested
+ * here.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import pg from 'pg';
@@ -38,7 +41,10 @@ const [DISK_FULL, CONNECTION_LOST, UNPREPARED, OTHER_SCHEMA, GATED] = [
   'LH002',
 ] as const;
 
-/** The next statements fail with what is put into `failures`. The clock stands still, so no retry runs out of time. */
+/**
+ * The next statements fail with what is put into `failures`. The clock stands still, so no retry runs out of
+ * time.
+ */
 function script(t: TestContext, changed: Answers = {}) {
   const answers = Object.entries({ ...healthy, ...changed });
   const [sent, failures]: [string[], Error[]] = [[], []];

@@ -44,7 +44,10 @@ describe('the last known time in the store', () => {
     }
   });
 
-  /** Reads the clock on each of these days, with a new guard as after a restart. Returns the trusted day after the last. */
+  /**
+   * Reads the clock on each of these days, with a new guard as after a restart. Returns the trusted day after
+   * the last.
+   */
   async function trustedAfter(...days: number[]): Promise<number> {
     let trusted = 0;
     for (const day of days) trusted = await guard().trustedTime(START + day * DAY_MS);

@@ -1,4 +1,7 @@
-/** Nodes in one process, with one store and a database clock that the test sets. They send heartbeats only when told. */
+/**
+ * Nodes in one process, with one store and a database clock that the test sets. They send heartbeats only
+ * when told.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';

@@ -35,7 +35,9 @@ describe('jobs during which the process dies', () => {
       leaseMs: 2 ** 30,
     });
 
-  /** Polls with a runner that is never stopped, and whose handler never ends. Returns whether the job began. */
+  /**
+   * Polls with a runner that is never stopped, and whose handler never ends. Returns whether the job began.
+   */
   async function crash(cursor: Json = 'same') {
     const reached = Promise.withResolvers<true>();
     const run: JobHandler['run'] = async (_, { progress }) => {

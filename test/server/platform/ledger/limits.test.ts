@@ -131,7 +131,10 @@ test('at the reserve, each account has an overdraft of its own, and removals nee
   assert.match(await add(A, { text: 'x'.repeat(MIB) }, 'allowed'), /full/);
 });
 
-/** Opens a volume host whose disk always has just over 1 MiB free, so that a share has eight blocks and small maps. */
+/**
+ * Opens a volume host whose disk always has just over 1 MiB free, so that a share has eight blocks and small
+ * maps.
+ */
 async function openVolumes(t: TestContext, ledger: Ledger) {
   const data = mkdtempSync(join(tmpdir(), 'lockholm-share-'));
   /** The parties for which the host has measured the disk. */

@@ -1,4 +1,7 @@
-/** Kills of HSMs, their host, the front and the whole server: everything restarts, but attended HSMs stay locked. */
+/**
+ * Kills of HSMs, their host, the front and the whole server: everything restarts, but attended HSMs stay
+ * locked.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';

@@ -1,4 +1,6 @@
-/** The names that `hsm-host` had for the machine of a cluster are recorded, because declared facts use them. */
+/**
+ * The names that `hsm-host` had for the machine of a cluster are recorded, because declared facts use them.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { HostClient } from '../../../../src/keys/hsm-host/client.ts';

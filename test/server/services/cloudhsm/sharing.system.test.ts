@@ -1,4 +1,6 @@
-/** Backups that are copied to another Region or shared with another account, and what the custody report says. */
+/**
+ * Backups that are copied to another Region or shared with another account, and what the custody report says.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { EncryptCommand } from '@aws-sdk/client-kms';

@@ -154,7 +154,10 @@ test('a backup waits once for a volume host that is down, not once for each volu
   assert.deepEqual([failed, call.mock.callCount()], [volumes.map(({ id }) => id), 1]);
 });
 
-/** Returns an unencrypted snapshot, and a way to run operations on it with a volume host that does `onMessage`. */
+/**
+ * Returns an unencrypted snapshot, and a way to run operations on it with a volume host that does
+ * `onMessage`.
+ */
 async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   const { rows } = await withVolumes(t, 0);
   const scope = { account: '000000000000', region: 'us-east-1' };

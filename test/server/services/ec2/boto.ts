@@ -11,7 +11,9 @@ import {
 
 export type BotoCaller = Partial<Credentials> & { readonly region?: string };
 
-/** `name` is an operation, `pages` and an operation, or `wait` and a waiter. Errors have `code` and `status`. */
+/**
+ * `name` is an operation, `pages` and an operation, or `wait` and a waiter. Errors have `code` and `status`.
+ */
 export function startBoto(server: Reachable) {
   const child = spawn(python, [join(import.meta.dirname, 'boto.py')], {
     env: clientEnvironment(server),

@@ -1,4 +1,6 @@
-/** Two nodes and `lockholm volume host`, started as docs/operate/volume-host.md says. The tests run in order. */
+/**
+ * Two nodes and `lockholm volume host`, started as docs/operate/volume-host.md says. The tests run in order.
+ */
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
- * For every operation, inputs that break the service model in one place each: a required member is missing, a bound, a
- * pattern or an enumeration is broken by one, a value has another type.
+ * For every operation, inputs that break the service model in one place each: a required member is missing, a
+ * bound, a pattern or an enumeration is broken by one, a value has another type.
  */
 
 import assert from 'node:assert/strict';
@@ -17,7 +17,10 @@ interface Broken {
   readonly where: string;
   /** As in the request, before it is decoded. */
   readonly json: unknown;
-  /** The text that the message of the ValidationException must contain. Undefined for a SerializationException. */
+  /**
+   * The text that the message of the ValidationException must contain. Undefined for a
+   * SerializationException.
+   */
   readonly constraint?: string;
 }
 

@@ -51,7 +51,8 @@ test('an altered, truncated or extended ciphertext is refused', async () => {
       ['ReEncrypt', { DestinationKeyId: key.KeyId }],
     ] as const) {
       const error = await kms.error(operation, { CiphertextBlob: bad, ...input });
-      // With another account or key id in it, it is like one of another Region's key. Byte 2 makes no account id.
+      // With another account or key id in it, it is like one of another Region's key. Byte 2 makes no account
+      // id.
       const namesAnother =
         bad.length === blob.length && (bad[1] !== blob[1] || bad.compare(blob, 3, 24, 3, 24) !== 0);
       assert.equal(error.code, namesAnother ? 'AccessDeniedException' : 'InvalidCiphertextException');

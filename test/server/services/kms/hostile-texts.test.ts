@@ -1,4 +1,7 @@
-/** Every text in the input of every operation, as a hostile client would send it: none may end in an internal error. */
+/**
+ * Every text in the input of every operation, as a hostile client would send it: none may end in an internal
+ * error.
+ */
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Every key spec with every operation that uses keys: what fits works, the rest is refused in the service's words. */
+/**
+ * Every key spec with every operation that uses keys: what fits works, the rest is refused in the service's
+ * words.
+ */
 
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';

@@ -295,8 +295,8 @@ test('a policy can restrict grantees, and require a key to be idle before it is 
     assert.equal(await code('CreateGrant', { ...grant, ...change }), refusal, JSON.stringify(change));
   await kms.call('CreateGrant', { ...grant, Constraints: { EncryptionContextSubset: { team: 'blue' } } });
   assert.equal(await code('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }), refusal);
-  // Condition keys are case-insensitive, but tags and encryption contexts are not. A caller must not be able to hide
-  // one value behind another.
+  // Condition keys are case-insensitive, but tags and encryption contexts are not. A caller must not be able
+  // to hide one value behind another.
   const EncryptionContext = { Team: 'blue', team: 'red' };
   const Tags = Object.entries(EncryptionContext).map(([TagKey, TagValue]) => ({ TagKey, TagValue }));
   assert.equal(await code('Encrypt', { KeyId, Plaintext: 'eA==', EncryptionContext }), refusal);

@@ -1,4 +1,7 @@
-/** Calls with a Recipient: answered for an attested enclave or instance alone, as AWS's SDK for enclaves reads them. */
+/**
+ * Calls with a Recipient: answered for an attested enclave or instance alone, as AWS's SDK for enclaves reads
+ * them.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Arranges what a recorded answer says was given, such as "a symmetric key, disabled; an alias of it", and knows the
- * placeholders of its request and answer, such as `<key-arn>` and `<32 bytes>`.
+ * Arranges what a recorded answer says was given, such as "a symmetric key, disabled; an alias of it", and
+ * knows the placeholders of its request and answer, such as `<key-arn>` and `<32 bytes>`.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** Multipart uploads that no client completed or aborted, on real rows and files, with a clock that the test moves. */
+/**
+ * Multipart uploads that no client completed or aborted, on real rows and files, with a clock that the test
+ * moves.
+ */
 
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';

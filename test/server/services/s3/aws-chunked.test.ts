@@ -36,7 +36,8 @@ function exampleKey(): KeyObject {
 }
 
 describe('signed chunks', () => {
-  // "Signature calculations for the authorization header: transferring payload in multiple chunks", its example.
+  // "Signature calculations for the authorization header: transferring payload in multiple chunks", its
+  // example.
   const signatures = [
     'ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648',
     '0055627c9e194cb4542bae2aa5492e3c1575bbb81b612b7d234b86a503ef5497',

@@ -4,7 +4,10 @@ import { type Algorithm, newDigest, sizes } from '../../../../src/server/service
 import { combineCrcs } from '../../../../src/server/services/s3/model/multipart/crc-combine.ts';
 import { pattern } from './object-file.ts';
 
-/** Check values over the ASCII digits 123456789: the catalogue of parametrised CRC algorithms, FIPS 180-4 by OpenSSL. */
+/**
+ * Check values over the ASCII digits 123456789: the catalogue of parametrised CRC algorithms, FIPS 180-4 by
+ * OpenSSL.
+ */
 const checks: Readonly<Record<Algorithm, string>> = {
   crc32: 'cbf43926',
   crc32c: 'e3069283',

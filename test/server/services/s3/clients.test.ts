@@ -1,4 +1,7 @@
-/** Requests as clients of S3 send them by default, captured from each: what changes nothing must not turn them away. */
+/**
+ * Requests as clients of S3 send them by default, captured from each: what changes nothing must not turn them
+ * away.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';

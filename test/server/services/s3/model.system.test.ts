@@ -69,7 +69,10 @@ function route(operation: ModelOperation): S3Operation | undefined {
   }
 }
 
-/** Operations whose requests equal those of another: deprecated names, and those that AWS serves at another host. */
+/**
+ * Operations whose requests equal those of another: deprecated names, and those that AWS serves at another
+ * host.
+ */
 const synonyms: Readonly<Record<string, string>> = {
   GetBucketLifecycle: 'GetBucketLifecycleConfiguration',
   GetBucketNotification: 'GetBucketNotificationConfiguration',

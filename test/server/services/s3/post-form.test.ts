@@ -28,7 +28,10 @@ const HOUR = 3_600_000;
 const later = (ms: number): string => new Date(Date.now() + ms).toISOString();
 const hmac = (key: string | Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 
-/** The fields with which a server lets a browser upload (S3 API reference, "Browser-based uploads using POST"). */
+/**
+ * The fields with which a server lets a browser upload (S3 API reference, "Browser-based uploads using
+ * POST").
+ */
 function signed(fields: Fields, conditions: readonly unknown[] = [], policy: Policy = {}): Fields {
   const { accessKeyId, secretAccessKey } = readCredentials(server.credentialsFile);
   const date = `${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}`;

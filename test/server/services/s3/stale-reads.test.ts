@@ -1,4 +1,7 @@
-/** Interleavings that random calls rarely reach: a call reads, other calls commit, and then the first continues. */
+/**
+ * Interleavings that random calls rarely reach: a call reads, other calls commit, and then the first
+ * continues.
+ */
 
 import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
@@ -84,7 +87,8 @@ test('removing a version that was briefly current does not remove its predecesso
   const versions = await begin();
   const second = await add('object');
   const found = await find(second);
-  // Behind a marker the current row is deleted, so the first version returns with the same row version and MAC.
+  // Behind a marker the current row is deleted, so the first version returns with the same row version and
+  // MAC.
   const marker = await add('marker');
   await remove(second);
   await remove(marker);

@@ -1,4 +1,6 @@
-/** `lockholm admin storage`: usage of buckets, limits of accounts, and the check of everything that is stored. */
+/**
+ * `lockholm admin storage`: usage of buckets, limits of accounts, and the check of everything that is stored.
+ */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Versions of objects: what is overwritten or deleted in a bucket that keeps versions can be read, listed and removed. */
+/**
+ * Versions of objects: what is overwritten or deleted in a bucket that keeps versions can be read, listed and
+ * removed.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';

@@ -1,4 +1,6 @@
-/** What ends the sessions of a running server. Each session is used first, so that the server has cached it. */
+/**
+ * What ends the sessions of a running server. Each session is used first, so that the server has cached it.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';

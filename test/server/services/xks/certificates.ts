@@ -2,7 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Returns a function that writes `FILE.pem` and `FILE.key` to the folder, with `openssl`. `ca.pem` is the authority. */
+/**
+ * Returns a function that writes `FILE.pem` and `FILE.key` to the folder, with `openssl`. `ca.pem` is the
+ * authority.
+ */
 export function certificateMaker(folder: string) {
   const read = (name: string) => readFileSync(join(folder, name), 'utf8');
   return (file: string, name: string, ...more: readonly string[]) => {

@@ -1,4 +1,7 @@
-/** A proxy beside the rest of the server: HSMs, devices, metrics, custody and a restore. The tests run in order. */
+/**
+ * A proxy beside the rest of the server: HSMs, devices, metrics, custody and a restore. The tests run in
+ * order.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

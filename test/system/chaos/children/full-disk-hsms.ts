@@ -1,6 +1,6 @@
 /**
- * Run with the folder of a small file system: HSMs on it, of a server that is not, run out of space, are started again
- * without space, and get space back. Prints one line of JSON.
+ * Run with the folder of a small file system: HSMs on it, of a server that is not, run out of space, are
+ * started again without space, and get space back. Prints one line of JSON.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * Run with the folder of a small file system: S3 on it runs out of space, while objects are put and overwritten, and gets
- * space back. Prints one line of JSON.
+ * Run with the folder of a small file system: S3 on it runs out of space, while objects are put and
+ * overwritten, and gets space back. Prints one line of JSON.
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Run with the folder of a small file system: the room of a pack is given back while there is less and less of it for the
- * copy. Prints one line of JSON.
+ * Run with the folder of a small file system: the room of a pack is given back while there is less and less
+ * of it for the copy. Prints one line of JSON.
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync, truncateSync } from 'node:fs';

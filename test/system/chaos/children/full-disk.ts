@@ -1,6 +1,6 @@
 /**
- * Run with the folder of a small file system: a server on it runs out of space, is started again without space, and
- * gets space back. Prints one line of JSON.
+ * Run with the folder of a small file system: a server on it runs out of space, is started again without
+ * space, and gets space back. Prints one line of JSON.
  */
 import { rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Run with the folder of a small file system. The first account, whose limit is removed, takes all that it can with every
- * operation of every service. Prints the steps that have passed, as one line of JSON.
+ * Run with the folder of a small file system. The first account, whose limit is removed, takes all that it
+ * can with every operation of every service. Prints the steps that have passed, as one line of JSON.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';

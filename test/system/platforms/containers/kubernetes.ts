@@ -11,8 +11,8 @@ const TOKEN = 'token-of-the-administrator';
 const CONTAINERD = '/run/containerd/containerd.sock';
 
 /**
- * Starts the cluster with these archives of images, one of which must be `localhost/pause:1`. In pods, every name under
- * example.com resolves to this machine. Afterwards `kubectl` and `helm` reach the cluster.
+ * Starts the cluster with these archives of images, one of which must be `localhost/pause:1`. In pods, every
+ * name under example.com resolves to this machine. Afterwards `kubectl` and `helm` reach the cluster.
  */
 export async function startKubernetes(archives: readonly string[]): Promise<void> {
   putFirstOnPath('containerd');

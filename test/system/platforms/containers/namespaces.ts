@@ -1,7 +1,8 @@
 /**
- * Keeps container engines and kubelets away from the machine that runs the tests. They get namespaces and cgroups of
- * their own, in which changes to /etc, /opt, /run and /var stay in memory and the kernel's settings are read-only. When
- * the first process of the namespaces exits, the kernel ends all others and removes their mounts and networks.
+ * Keeps container engines and kubelets away from the machine that runs the tests. They get namespaces and
+ * cgroups of their own, in which changes to /etc, /opt, /run and /var stay in memory and the kernel's
+ * settings are read-only. When the first process of the namespaces exits, the kernel ends all others and
+ * removes their mounts and networks.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -35,7 +36,10 @@ ip route add default dev ${BRIDGE}
 echo 1 > /proc/sys/net/ipv4/ip_forward
 echo nameserver 127.0.0.1 > /etc/resolv.conf`;
 
-/** Runs the test file again in namespaces with a network of their own. The call returns only in that second run. */
+/**
+ * Runs the test file again in namespaces with a network of their own. The call returns only in that second
+ * run.
+ */
 export async function enterNamespaces(): Promise<void> {
   if (process.env.TEST_IN_NAMESPACES) return;
   process.exit(await runInNamespaces([process.execPath, ...process.execArgv, ...process.argv.slice(1)]));
@@ -89,7 +93,10 @@ interface Hierarchy {
   readonly mount: string;
 }
 
-/** Lists the mounted cgroup hierarchies: one for version 2, and one for each controller of version 1 (cgroups(7)). */
+/**
+ * Lists the mounted cgroup hierarchies: one for version 2, and one for each controller of version 1
+ * (cgroups(7)).
+ */
 function findHierarchies(): readonly Hierarchy[] {
   const table = (file: string, separator: string) =>
     readFileSync(file, 'utf8')

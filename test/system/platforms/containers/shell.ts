@@ -25,7 +25,10 @@ export function eventually<T>(check: () => Promise<T>): Promise<T> {
   return retry(check, { isTransient: () => performance.now() < deadline, pauseMs: 500 });
 }
 
-/** Starts a program that runs until the namespaces end. If it exits earlier, the test file fails with its output. */
+/**
+ * Starts a program that runs until the namespaces end. If it exits earlier, the test file fails with its
+ * output.
+ */
 export function startDaemon(program: string, args: readonly string[]): void {
   const path = `/run/${basename(program)}.log`;
   const log = openSync(path, 'w');

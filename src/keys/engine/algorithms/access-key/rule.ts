@@ -1,6 +1,7 @@
 /**
  * Checks the binding of an access-key secret: the key belongs to an account and to no Region, and has no key
- * material. An empty usage means the account's root, `user` one of its users, and `xks` one of its XKS proxies.
+ * material. An empty usage means the account's root, `user` one of its users, and `xks` one of its XKS
+ * proxies.
  */
 import { parseAccountId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

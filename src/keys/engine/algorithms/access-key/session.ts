@@ -1,6 +1,7 @@
 /**
- * The secret access key of a temporary session. It is derived from the session's claims, which the client sends with
- * each request, so nothing is stored. Altered claims yield a different secret, which the client cannot compute.
+ * The secret access key of a temporary session. It is derived from the session's claims, which the client
+ * sends with each request, so nothing is stored. Altered claims yield a different secret, which the client
+ * cannot compute.
  *
  *     secret = base64(HMAC-SHA-256(session key, claims)[0..30])
  *
@@ -13,8 +14,8 @@ import { EngineError } from '../../protocol/messages.ts';
 const SECRET_BYTES = 30;
 
 /**
- * Derives the secret: 40 ASCII characters, as on AWS. The caller erases it. Throws `unknown-domain-key` if no key has
- * the id `keyId`.
+ * Derives the secret: 40 ASCII characters, as on AWS. The caller erases it. Throws `unknown-domain-key` if no
+ * key has the id `keyId`.
  */
 export function sessionSecret(keys: readonly SessionKey[], keyId: number, claims: Uint8Array): Buffer {
   const found = keys.find(({ id }) => id === keyId);

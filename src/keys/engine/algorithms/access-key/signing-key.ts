@@ -1,4 +1,7 @@
-/** SigV4's derived signing key ("Signature Version 4", "Create a signed request", step "derive a signing key"). */
+/**
+ * SigV4's derived signing key ("Signature Version 4", "Create a signed request", step "derive a signing
+ * key").
+ */
 import { createHmac, type KeyObject } from 'node:crypto';
 import { EngineError } from '../../protocol/messages.ts';
 

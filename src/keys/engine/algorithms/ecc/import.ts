@@ -1,7 +1,9 @@
 import type { SupportedRow } from '../key-material.ts';
 import { importKeyPair } from '../key-pair.ts';
 
-/** Accepts only a private key on the curve of the key spec (KMS developer guide, "Importing key material"). */
+/**
+ * Accepts only a private key on the curve of the key spec (KMS developer guide, "Importing key material").
+ */
 export const importEccKey = (material: Buffer, spec: SupportedRow): Buffer | undefined =>
   importKeyPair(material, spec, (key, { curve }) => {
     const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;

@@ -1,4 +1,7 @@
-/** ECDSA with signatures in DER, and Ed25519 (FIPS 186-5, sections 6 and 7). Node has no Ed25519ph, so @noble/curves does it. */
+/**
+ * ECDSA with signatures in DER, and Ed25519 (FIPS 186-5, sections 6 and 7). Node has no Ed25519ph,
+ * so @noble/curves does it.
+ */
 import { ed25519ph } from '@noble/curves/ed25519.js';
 import { signEcdsa, verifyEcdsa } from '../../../algorithms/ecdsa.ts';
 import { hashOf, type Signer, signOnPool, verifyOnPool } from '../signer.ts';

@@ -21,8 +21,8 @@ export const eccUses = (open: OpenToken): Handlers<'deriveSharedSecret'> => ({
 });
 
 /**
- * Parses the peer's SubjectPublicKeyInfo. Returns undefined unless re-encoding yields the same bytes, because OpenSSL
- * also accepts explicit curve parameters and may mistake them for a named curve.
+ * Parses the peer's SubjectPublicKeyInfo. Returns undefined unless re-encoding yields the same bytes, because
+ * OpenSSL also accepts explicit curve parameters and may mistake them for a named curve.
  */
 function parsePeer(der: Uint8Array): KeyObject | undefined {
   try {

@@ -2,7 +2,10 @@ import type { SupportedRow } from '../key-material.ts';
 
 const MAX_KEY_BYTES = 128;
 
-/** A key is at least as long as the hash, and at most 1,024 bits (KMS developer guide, "Importing key material"). */
+/**
+ * A key is at least as long as the hash, and at most 1,024 bits (KMS developer guide, "Importing key
+ * material").
+ */
 export const isHmacKeySize = (bytes: number, hashBits: number): boolean =>
   bytes >= hashBits / 8 && bytes <= MAX_KEY_BYTES;
 

@@ -1,6 +1,7 @@
 /**
- * Checks the binding of an import key, which names a KMS key of origin EXTERNAL and how its material is wrapped (KMS
- * API reference, "GetParametersForImport"). No other engine code branches on the wrapping key spec or algorithm.
+ * Checks the binding of an import key, which names a KMS key of origin EXTERNAL and how its material is
+ * wrapped (KMS API reference, "GetParametersForImport"). No other engine code branches on the wrapping key
+ * spec or algorithm.
  */
 import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';
@@ -19,7 +20,9 @@ const modulusLengths: Readonly<Record<string, number>> = Object.assign(Object.cr
   RSA_4096: 4096,
 });
 
-/** Returns the modulus length and unwrap function that a binding selects. Throws `refused` if it is invalid. */
+/**
+ * Returns the modulus length and unwrap function that a binding selects. Throws `refused` if it is invalid.
+ */
 export function importKeyRule(binding: Binding): ImportKeyRule {
   const modulusLength = modulusLengths[binding.keySpec];
   const unwrap = unwraps[binding.usage];

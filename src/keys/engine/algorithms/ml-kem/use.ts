@@ -21,7 +21,10 @@ export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulat
   },
 });
 
-/** Fails only if the size is wrong. Other invalid ciphertexts yield a pseudorandom secret (implicit rejection). */
+/**
+ * Fails only if the size is wrong. Other invalid ciphertexts yield a pseudorandom secret (implicit
+ * rejection).
+ */
 function decapsulateSecret(key: KeyObject, ciphertext: Uint8Array): Buffer {
   try {
     return decapsulate(key, ciphertext);

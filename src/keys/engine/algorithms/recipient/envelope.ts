@@ -1,7 +1,7 @@
 /**
- * Encrypts secrets to a recipient's RSA key as CMS EnvelopedData (RFC 5652, section 6), using RSAES-OAEP with SHA-256
- * and AES-256-CBC, as AWS KMS does. AWS's SDK for enclaves reads exactly these BER encodings: structures of indefinite
- * length around parts of definite length.
+ * Encrypts secrets to a recipient's RSA key as CMS EnvelopedData (RFC 5652, section 6), using RSAES-OAEP with
+ * SHA-256 and AES-256-CBC, as AWS KMS does. AWS's SDK for enclaves reads exactly these BER encodings:
+ * structures of indefinite length around parts of definite length.
  */
 import { constants, createCipheriv, createHash, publicEncrypt, randomBytes } from 'node:crypto';
 import { recipientKey } from '../../../../base/crypto/public-key.ts';
@@ -38,8 +38,8 @@ export function plaintextFor(recipient: Uint8Array | undefined, plaintext: Buffe
 }
 
 /**
- * Encrypts the plaintext to `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), and erases the plaintext.
- * Throws `refused` if the key is unsuitable.
+ * Encrypts the plaintext to `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), and erases the
+ * plaintext. Throws `refused` if the key is unsuitable.
  */
 export function envelope(recipient: Uint8Array, plaintext: Buffer): Buffer {
   const key = randomBytes(KEY_SIZE);

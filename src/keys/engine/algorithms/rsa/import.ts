@@ -1,7 +1,10 @@
 import type { SupportedRow } from '../key-material.ts';
 import { importKeyPair } from '../key-pair.ts';
 
-/** Accepts only an RSA private key with the spec's modulus length (KMS developer guide, "Importing key material"). */
+/**
+ * Accepts only an RSA private key with the spec's modulus length (KMS developer guide, "Importing key
+ * material").
+ */
 export const importRsaKey = (material: Buffer, spec: SupportedRow): Buffer | undefined =>
   importKeyPair(
     material,

@@ -1,7 +1,7 @@
 /**
- * Generates RSA key pairs in advance, because generating one takes up to seconds. Generation runs on the thread pool,
- * one key pair at a time, so it uses at most one processor. The stock is refilled only while no caller waits for a key
- * pair.
+ * Generates RSA key pairs in advance, because generating one takes up to seconds. Generation runs on the
+ * thread pool, one key pair at a time, so it uses at most one processor. The stock is refilled only while no
+ * caller waits for a key pair.
  */
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -14,8 +14,8 @@ const STOCK: ReadonlyMap<number, number> = new Map([
   [4096, 2],
 ]);
 /**
- * Milliseconds until the stock is first filled. Generation must not slow down the start of the server, and short-lived
- * test servers need no stock.
+ * Milliseconds until the stock is first filled. Generation must not slow down the start of the server, and
+ * short-lived test servers need no stock.
  */
 const FIRST_AFTER = 60_000;
 const NEXT_AFTER = 1000;

@@ -71,7 +71,8 @@ function encrypt(token: OpenedToken, algorithm: string, plaintext: Uint8Array): 
 }
 
 /**
- * Uses Web Crypto, the only API that decrypts RSA on the thread pool. Throws `invalid-ciphertext`, whatever the cause.
+ * Uses Web Crypto, the only API that decrypts RSA on the thread pool. Throws `invalid-ciphertext`, whatever
+ * the cause.
  */
 async function decrypt(token: OpenedToken, algorithm: string, ciphertext: Uint8Array): Promise<Buffer> {
   const { privateKey } = openKeyPair(token, 'ENCRYPT_DECRYPT', algorithm);

@@ -1,7 +1,8 @@
 /**
- * Data keys under an S3 root (docs/internals/formats/stored-object.md, "Data keys under an S3 root"). Each data key is wrapped
- * under its own key, derived from the root and a random 128-bit nonce. The AES-256-GCM nonce is fixed, which is safe
- * because a derived key encrypts only once. Associated data: the header, then the canonical encryption context.
+ * Data keys under an S3 root (docs/internals/formats/stored-object.md, "Data keys under an S3 root"). Each
+ * data key is wrapped under its own key, derived from the root and a random 128-bit nonce. The AES-256-GCM
+ * nonce is fixed, which is safe because a derived key encrypts only once. Associated data: the header, then
+ * the canonical encryption context.
  */
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';
 import { derive, kdfLabel } from '../../../../base/crypto/kdf.ts';

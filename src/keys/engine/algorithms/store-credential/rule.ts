@@ -1,5 +1,6 @@
 /**
- * Checks the binding of a key store's credential: it names account, Region, store and login, and no key material.
+ * Checks the binding of a key store's credential: it names account, Region, store and login, and no key
+ * material.
  */
 import { parseAccountId, parseRegion } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';
@@ -14,7 +15,9 @@ const PASSWORD = /^[\x20-\x7e]{7,32}$/;
 /** KMS API reference, "XksProxyAuthenticationCredentialType". */
 const SECRET_ACCESS_KEY = /^[a-zA-Z0-9/+=]{43,64}$/;
 
-/** Throws `refused` unless the binding describes the credential of a key store, or of a tenant's HSM machine. */
+/**
+ * Throws `refused` unless the binding describes the credential of a key store, or of a tenant's HSM machine.
+ */
 export function requireStoreCredential(binding: Binding): void {
   const { kind, account, region, keyId, materialId, keySpec, usage, origin } = binding;
   const allowed =

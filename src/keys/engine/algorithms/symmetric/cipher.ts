@@ -1,4 +1,7 @@
-/** SYMMETRIC_DEFAULT on opened tokens: checks that a token allows this use and that a ciphertext names its key. */
+/**
+ * SYMMETRIC_DEFAULT on opened tokens: checks that a token allows this use and that a ciphertext names its
+ * key.
+ */
 
 import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
 import type { RandomPool } from '../../../../base/crypto/random-pool.ts';
@@ -17,7 +20,9 @@ const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
 /** Encrypts and decrypts under symmetric key material. Throws `refused` for any other token. */
 export class SymmetricCipher {
   readonly #random: RandomPool;
-  /** Caches the ciphertext header of each token that passed the checks. The nonce is filled in per message. */
+  /**
+   * Caches the ciphertext header of each token that passed the checks. The nonce is filled in per message.
+   */
   readonly #headers = new WeakMap<OpenedToken, Buffer>();
 
   constructor(random: RandomPool) {

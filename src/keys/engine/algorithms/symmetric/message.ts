@@ -1,8 +1,8 @@
 /**
- * SYMMETRIC_DEFAULT (docs/internals/formats/ciphertext.md). Each message has a key of its own, derived from the key material and
- * a random 128-bit nonce (kdf.ts), as in "AWS KMS Cryptographic Details", "Symmetric encryption". The AES-256-GCM nonce
- * is fixed, which is safe because a message key encrypts only one message. Associated data: the header
- * (protocol/ciphertext.ts), then the canonical encryption context.
+ * SYMMETRIC_DEFAULT (docs/internals/formats/ciphertext.md). Each message has a key of its own, derived from
+ * the key material and a random 128-bit nonce (kdf.ts), as in "AWS KMS Cryptographic Details", "Symmetric
+ * encryption". The AES-256-GCM nonce is fixed, which is safe because a message key encrypts only one message.
+ * Associated data: the header (protocol/ciphertext.ts), then the canonical encryption context.
  */
 import type { KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';

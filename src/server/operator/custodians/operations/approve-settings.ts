@@ -7,7 +7,9 @@ import { countWithdrawals } from '../held-settings.ts';
 import type { CustodianParts } from '../parts.ts';
 import { changesInWords, settingsInWords } from '../words.ts';
 
-/** Approves the settings that the server has read, but holds back because they differ from the approved ones. */
+/**
+ * Approves the settings that the server has read, but holds back because they differ from the approved ones.
+ */
 export const approveSettings = (parts: CustodianParts) =>
   operatorOperation({
     name: 'ApproveSettings',

@@ -1,5 +1,6 @@
 /**
- * Decodes a form into the input of an operation, with decoders compiled from its shape. Unknown parameters are ignored.
+ * Decodes a form into the input of an operation, with decoders compiled from its shape. Unknown parameters
+ * are ignored.
  */
 
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
@@ -10,7 +11,9 @@ import type { Dialect, FormNode } from './form.ts';
 
 type Decode<T = unknown> = (node: FormNode) => T;
 
-/** Returns a decoder that throws MalformedInput for a value of the wrong type. It does not check constraints. */
+/**
+ * Returns a decoder that throws MalformedInput for a value of the wrong type. It does not check constraints.
+ */
 export const compileForm = (shape: StructureShape, dialect: Dialect = 'query'): Decode<Fields> =>
   structureDecoder(shape, dialect);
 

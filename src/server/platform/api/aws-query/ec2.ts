@@ -1,6 +1,6 @@
 /**
- * EC2's variant of the query protocol (Smithy, "AWS EC2 query protocol"). Members have names of their own on the wire,
- * lists are flat in requests, and responses and errors have other envelopes.
+ * EC2's variant of the query protocol (Smithy, "AWS EC2 query protocol"). Members have names of their own on
+ * the wire, lists are flat in requests, and responses and errors have other envelopes.
  */
 
 import type { Service } from '../../../../base/aws/call.ts';
@@ -101,8 +101,9 @@ function routeOf(bound: BoundOperation, namespace: string): BufferedRoute {
 type WritePage = (page: Fields) => Readonly<Record<string, XmlElement>>;
 
 /**
- * Yields one document with the items of all pages. Without MaxResults, EC2 returns everything and clients do not look
- * for a token. Each page is read when the client has taken those before it. A page has a token and one list.
+ * Yields one document with the items of all pages. Without MaxResults, EC2 returns everything and clients do
+ * not look for a token. Each page is read when the client has taken those before it. A page has a token and
+ * one list.
  */
 async function* allPages(root: string, namespace: string, write: WritePage, first: Fields, listing: Listing) {
   const { requestId, input, nextPage } = listing;

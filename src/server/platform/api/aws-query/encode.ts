@@ -1,4 +1,7 @@
-/** Encodes an operation's output as XML or JSON, with encoders compiled from its shape. Absent members are left out. */
+/**
+ * Encodes an operation's output as XML or JSON, with encoders compiled from its shape. Absent members are
+ * left out.
+ */
 import type { Shape, StructureShape } from '../../../../base/aws/shape.ts';
 import { compileEncoder, type Encode as EncodeJson } from '../json/encode.ts';
 import type { Reply } from '../protocol.ts';
@@ -10,7 +13,10 @@ type Encode = (value: unknown) => XmlValue;
 export const XML_TYPE = 'text/xml';
 export const JSON_TYPE = 'application/json';
 
-/** Returns the XML response encoder of an operation. Without an output shape, the response has only the request id. */
+/**
+ * Returns the XML response encoder of an operation. Without an output shape, the response has only the
+ * request id.
+ */
 export function compileResult(
   name: string,
   output: StructureShape | null,
@@ -29,8 +35,8 @@ export function compileResult(
 }
 
 /**
- * Returns the response encoder for clients that accept only JSON, such as Kubernetes authenticators. They are rare, so
- * it is compiled on first use.
+ * Returns the response encoder for clients that accept only JSON, such as Kubernetes authenticators. They are
+ * rare, so it is compiled on first use.
  */
 export function compileJsonResult(name: string, output: StructureShape | null): (value: unknown) => Reply {
   let encode: EncodeJson | undefined;

@@ -1,5 +1,6 @@
 /**
- * Errors of the query protocol (IAM API reference, "Common Errors"): codes without `Exception`, and a status for each.
+ * Errors of the query protocol (IAM API reference, "Common Errors"): codes without `Exception`, and a status
+ * for each.
  */
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
@@ -28,7 +29,10 @@ const common: ReadonlyMap<string, readonly [number, string]> = new Map([
   ['LimitExceeded', [409, 'LimitExceeded']],
 ]);
 
-/** Messages may quote client input. XML 1.0 cannot represent these characters, even as references (section 2.2). */
+/**
+ * Messages may quote client input. XML 1.0 cannot represent these characters, even as references (section
+ * 2.2).
+ */
 const NOT_IN_XML = /[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/gu;
 
 /** An unlisted code gets status 400 for a client fault and 500 for a server fault. */

@@ -1,4 +1,7 @@
-/** Parses application/x-www-form-urlencoded with the nested names of the query protocol: `Tags.member.1.Key=a`. */
+/**
+ * Parses application/x-www-form-urlencoded with the nested names of the query protocol:
+ * `Tags.member.1.Key=a`.
+ */
 import { ServiceError } from '../../../../base/errors.ts';
 
 /** A node in the tree of dotted parameter names, with its value and its children. */
@@ -22,8 +25,8 @@ export const actionOf = (form: string): string | undefined => ACTION.exec(form)?
 const newNode = (): FormNode => ({ below: new Map() });
 
 /**
- * Returns the parameter tree; the last duplicate wins. Throws MalformedQueryString for bad escapes, deep nesting or too
- * many parameters.
+ * Returns the parameter tree; the last duplicate wins. Throws MalformedQueryString for bad escapes, deep
+ * nesting or too many parameters.
  */
 export function parseForm(form: string, kind: keyof typeof MAX_SEGMENTS = 'signed'): FormNode {
   const root = newNode();

@@ -1,6 +1,7 @@
 /**
- * The AWS query protocol, used by IAM and STS. A request is a form with `Action` and the input members, in the body of
- * POST / or, without a body, in the query. The response is XML, or JSON if the client accepts only that.
+ * The AWS query protocol, used by IAM and STS. A request is a form with `Action` and the input members, in
+ * the body of POST / or, without a body, in the query. The response is XML, or JSON if the client accepts
+ * only that.
  */
 import type { Service } from '../../../../base/aws/call.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -23,7 +24,10 @@ export interface QueryService {
   /** The XML namespace of the service's answers. */
   readonly xmlNamespace: string;
   readonly apiVersion: string;
-  /** Authenticators for operations whose input identifies the caller, by operation name. Any signature is ignored. */
+  /**
+   * Authenticators for operations whose input identifies the caller, by operation name. Any signature is
+   * ignored.
+   */
   readonly unsigned?: ReadonlyMap<string, (form: FormNode) => Promise<Authenticated>>;
 }
 
@@ -94,8 +98,8 @@ const hasActionInQuery = ({ method, query }: HttpHead): boolean =>
   (method === 'GET' || method === 'POST') && actionOf(query) !== undefined;
 
 /**
- * Returns the parameters. The query never adds to a body or overrides it, because relays such as Vault check the body
- * before they forward a request.
+ * Returns the parameters. The query never adds to a body or overrides it, because relays such as Vault check
+ * the body before they forward a request.
  */
 export const formOf = (head: HttpHead, body: Buffer): string =>
   head.method === 'GET' || body.length === 0 ? head.query : body.toString('latin1');

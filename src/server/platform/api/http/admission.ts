@@ -1,5 +1,6 @@
 /**
- * Decides which connections a listener accepts, and which it closes when there are too many (base/net/connection-limit.ts).
+ * Decides which connections a listener accepts, and which it closes when there are too many
+ * (base/net/connection-limit.ts).
  */
 import type { Socket } from 'node:net';
 import { ConnectionLimit, sourceOf } from '../../../../base/net/connection-limit.ts';
@@ -16,7 +17,9 @@ const UNAUTHENTICATED_SHARE = 0.5;
 /** Further connections of one account are closed after each response. */
 const PARTY_SHARE = 0.75;
 
-/** Enforces the total and per-address connection limits. If `connections` is 0, it admits every connection. */
+/**
+ * Enforces the total and per-address connection limits. If `connections` is 0, it admits every connection.
+ */
 export class Admission {
   readonly #limit: ConnectionLimit<Socket> | undefined;
   readonly #isShared: (address: string) => boolean;

@@ -7,7 +7,10 @@ const REQUEST_ID = ['x-amzn-RequestId'];
 const NO_CONTENT = 204;
 const NOT_MODIFIED = 304;
 
-/** Returns alternating header names and values. `length` is in bytes, if known. `last` adds `Connection: close`. */
+/**
+ * Returns alternating header names and values. `length` is in bytes, if known. `last` adds
+ * `Connection: close`.
+ */
 export function answerHeaders(
   reply: Reply | PlainReply,
   requestId: string,
@@ -30,15 +33,17 @@ export function answerHeaders(
 const NOT_IN_HEADERS = /[^\t\x20-\x7e\x80-\xff]/g;
 
 /**
- * User settings such as rule names can contain any character. If a value is not valid in a header, send its UTF-8
- * bytes, with control characters replaced by spaces.
+ * User settings such as rule names can contain any character. If a value is not valid in a header, send its
+ * UTF-8 bytes, with control characters replaced by spaces.
  */
 const headerValue = (text: string): string =>
   text.search(NOT_IN_HEADERS) === -1
     ? text
     : Buffer.from(text).toString('latin1').replace(NOT_IN_HEADERS, ' ');
 
-/** Returns the text of an answer and its encoding. Most bodies are ASCII, which Node writes fastest as latin1. */
+/**
+ * Returns the text of an answer and its encoding. Most bodies are ASCII, which Node writes fastest as latin1.
+ */
 export function answerBody(
   { body }: Reply,
   answered: Parameters<Exclude<Reply['body'], string>>[0],

@@ -1,6 +1,6 @@
 /**
- * A request body that an operation reads once, as it arrives. If the bytes are not those that were signed, the stream
- * ends with an error. So an operation MUST read to the end before it commits.
+ * A request body that an operation reads once, as it arrives. If the bytes are not those that were signed,
+ * the stream ends with an error. So an operation MUST read to the end before it commits.
  */
 import { createHash } from 'node:crypto';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -12,7 +12,9 @@ export interface RequestBody extends AsyncIterable<Buffer> {
   readonly verified: boolean;
 }
 
-/** Hashes a body as it is read. Iteration throws ServiceError if the body is too large or its SHA-256 differs. */
+/**
+ * Hashes a body as it is read. Iteration throws ServiceError if the body is too large or its SHA-256 differs.
+ */
 export class BodyStream implements RequestBody {
   readonly #source: AsyncIterable<Buffer>;
   readonly #sha256: string;

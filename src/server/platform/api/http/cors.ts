@@ -4,7 +4,10 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { commonFaults, toServiceError } from '../errors.ts';
 import type { Protocol, Reply } from '../protocol.ts';
 
-/** Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not journalled. */
+/**
+ * Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not
+ * journalled.
+ */
 export function answerPreflight(
   protocols: readonly Protocol[],
   head: HttpHead,
@@ -19,7 +22,10 @@ export function answerPreflight(
   return undefined;
 }
 
-/** Returns `answer`, or a function that first adds the headers that let a page of another origin read the reply. */
+/**
+ * Returns `answer`, or a function that first adds the headers that let a page of another origin read the
+ * reply.
+ */
 export function withCorsHeaders(
   { crossOrigin }: Protocol,
   head: HttpHead,

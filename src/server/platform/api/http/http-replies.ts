@@ -14,7 +14,10 @@ export interface PlainReply extends Reply {
   readonly allow: string;
 }
 
-/** Returns the /healthz response: 503 with the reason if `unready` is set, otherwise 200, even if `degraded` is set. */
+/**
+ * Returns the /healthz response: 503 with the reason if `unready` is set, otherwise 200, even if `degraded`
+ * is set.
+ */
 export function healthReply(unready: string | undefined, degraded: string | undefined): Reply {
   const reply = (status: number, body: object) => ({
     status,
@@ -39,7 +42,10 @@ export function answerPage({ page, log }: ListenerOptions, head: HttpHead): Prom
   });
 }
 
-/** Answers a request that no protocol recognises: 400 for an unknown service, 405 for a wrong method, or else 404. */
+/**
+ * Answers a request that no protocol recognises: 400 for an unknown service, 405 for a wrong method, or
+ * else 404.
+ */
 export function unknownPath(head: HttpHead): Reply | PlainReply {
   const unserved = head.path === '/healthz' ? undefined : refuseUnknownService(head);
   if (unserved !== undefined) return unserved;
@@ -70,7 +76,10 @@ export function answerMalformed(error: NodeJS.ErrnoException, socket: Socket): v
   answerBare(status, socket);
 }
 
-/** Refuses CONNECT, because this server is not a proxy. Node leaves error handling and closing to this handler. */
+/**
+ * Refuses CONNECT, because this server is not a proxy. Node leaves error handling and closing to this
+ * handler.
+ */
 export function answerConnect(socket: Duplex): void {
   socket.on('error', () => socket.destroy()).once('finish', () => socket.destroy());
   answerBare('405 Method Not Allowed\r\nAllow: POST', socket);

@@ -9,19 +9,24 @@ export interface ListenerLimits {
   readonly keepAliveMs: number;
   /** The total bytes of partly received bodies, across all connections. */
   readonly bodyMemory: number;
-  /** How much of a body is read and discarded after an early response. Beyond that, the connection is closed. */
+  /**
+   * How much of a body is read and discarded after an early response. Beyond that, the connection is closed.
+   */
   readonly discardedBytes: number;
   /** The maximum number of connections; 0 for no limit. */
   readonly connections: number;
   readonly connectionsPerAddress: number;
   /**
-   * Addresses and networks that many clients share, such as those of proxies. `connectionsPerAddress` does not apply to
-   * them.
+   * Addresses and networks that many clients share, such as those of proxies. `connectionsPerAddress` does
+   * not apply to them.
    */
   readonly sharedAddresses: readonly string[];
   /** The interval between `102 Processing` responses while an operation runs; 0 disables them. */
   readonly heartbeatMs: number;
-  /** For routes with an `opening`: the delay before it is sent, and the interval of the white space that follows. */
+  /**
+   * For routes with an `opening`: the delay before it is sent, and the interval of the white space that
+   * follows.
+   */
   readonly earlyAnswerMs: number;
 }
 

@@ -19,7 +19,9 @@ export interface ListenerOptions {
   readonly tls?: ListenerCertificate | undefined;
   /** With TLS, other clients are disconnected before a request is read. */
   readonly client?: ClientCertificate | undefined;
-  /** Answers a GET or HEAD that has no Authorization header, before any protocol. Undefined leaves it to them. */
+  /**
+   * Answers a GET or HEAD that has no Authorization header, before any protocol. Undefined leaves it to them.
+   */
   readonly page?: (head: HttpHead) => Promise<Reply> | undefined;
   /** Returns the headers that are added to every response. */
   readonly headers?: () => readonly (readonly [name: string, value: string])[];

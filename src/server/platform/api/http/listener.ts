@@ -131,7 +131,9 @@ export class HttpListener {
     });
   }
 
-  /** Applies admission control to each new connection before anything is read from it, even a TLS handshake. */
+  /**
+   * Applies admission control to each new connection before anything is read from it, even a TLS handshake.
+   */
   #admitAll(): RawConnections | undefined {
     const server = this.#server;
     const { opened } = this.#http;
@@ -171,7 +173,10 @@ export class HttpListener {
     return listening(further, where);
   }
 
-  /** Stops accepting, closes idle connections and finishes requests in flight. After `graceMs`, closes the rest. */
+  /**
+   * Stops accepting, closes idle connections and finishes requests in flight. After `graceMs`, closes the
+   * rest.
+   */
   async drain(graceMs: number): Promise<void> {
     this.#draining = true;
     const timer = setTimeout(() => {
@@ -282,7 +287,8 @@ export class HttpListener {
       const { request, response, waits, timer } = exchange;
       clearTimeout(timer);
       request.socket.setTimeout(this.#limits.requestMs);
-      // The operation may take long after the body was received. After a response, the keep-alive timeout must stay.
+      // The operation may take long after the body was received. After a response, the keep-alive timeout
+      // must stay.
       request.once('end', () => {
         if (!response.headersSent) request.socket.setTimeout(0);
       });
@@ -321,7 +327,9 @@ export class HttpListener {
     });
   }
 
-  /** Runs a request. If the reply cannot be written, sends an internal error so that the client does not hang. */
+  /**
+   * Runs a request. If the reply cannot be written, sends an internal error so that the client does not hang.
+   */
   #dispatch(request: Request, socket: Socket, write: (reply: Reply) => void): void {
     const { log, pipeline } = this.#options;
     const { head, protocol, requestId, route } = request;
@@ -357,7 +365,8 @@ export class HttpListener {
       const { text, length, encoding } = answerBody(reply, exchange);
       response.writeHead(status, answerHeaders(reply, requestId, length, this.#isLast(exchange)));
       response.end(text, encoding);
-      // Time out a client that does not read its response. Afterwards, node:http applies the keep-alive timeout.
+      // Time out a client that does not read its response. Afterwards, node:http applies the keep-alive
+      // timeout.
       if (!response.writableFinished) response.socket?.setTimeout(this.#limits.requestMs);
     }
     this.#logAnswer(head, requestId, status);
@@ -377,9 +386,9 @@ export class HttpListener {
   }
 
   /**
-   * Whether to close the connection after this response. A client that awaited `100 Continue` may send either its body
-   * or a new request next, which Node cannot distinguish. Unauthenticated clients get no keep-alive, unless they are
-   * still sending a body: closing then could lose the response.
+   * Whether to close the connection after this response. A client that awaited `100 Continue` may send either
+   * its body or a new request next, which Node cannot distinguish. Unauthenticated clients get no keep-alive,
+   * unless they are still sending a body: closing then could lose the response.
    */
   #isLast({ request, waits }: Exchange): boolean {
     return this.#draining || (request.complete ? !this.#admission.isKept(request.socket) : waits);

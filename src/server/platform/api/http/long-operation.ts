@@ -10,7 +10,9 @@ import type { ListenerLimits } from './listener-limits.ts';
 /** Parsers skip white space. libcurl requires an average of one byte per second over several seconds. */
 const WHITESPACE = `${' '.repeat(15)}\n`;
 
-/** Sends the route's `opening` and then white space, or `102 Processing` if enabled, until `end` is called. */
+/**
+ * Sends the route's `opening` and then white space, or `102 Processing` if enabled, until `end` is called.
+ */
 export class LongOperation {
   readonly #request: Request;
   readonly #response: ServerResponse;
@@ -34,8 +36,8 @@ export class LongOperation {
   }
 
   /**
-   * Stops the heartbeat. If the response has already started, completes it with the body of `reply`, whose status and
-   * headers are lost. Otherwise returns false, and the caller must send the reply.
+   * Stops the heartbeat. If the response has already started, completes it with the body of `reply`, whose
+   * status and headers are lost. Otherwise returns false, and the caller must send the reply.
    */
   end(reply: Reply): boolean {
     this.#hasEnded = true;

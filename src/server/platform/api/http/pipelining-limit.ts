@@ -1,7 +1,7 @@
 /**
- * Limits the requests in flight on one connection (RFC 9112, section 9.3.2, "Pipelining"). No SDK pipelines requests.
- * Node parses all requests in a chunk at once, so without a limit a client could starve all others by sending thousands
- * and reading no response.
+ * Limits the requests in flight on one connection (RFC 9112, section 9.3.2, "Pipelining"). No SDK pipelines
+ * requests. Node parses all requests in a chunk at once, so without a limit a client could starve all others
+ * by sending thousands and reading no response.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -13,8 +13,8 @@ export class PipeliningLimit {
   readonly #inFlight = new WeakMap<Socket, number>();
 
   /**
-   * Calls `serve` once all earlier responses on the connection are sent, so that only one is held in memory. If the
-   * request exceeds the limit, closes the connection and returns false.
+   * Calls `serve` once all earlier responses on the connection are sent, so that only one is held in memory.
+   * If the request exceeds the limit, closes the connection and returns false.
    */
   enqueue(socket: Socket, response: ServerResponse, serve: () => void): boolean {
     if (socket.destroyed) return false;

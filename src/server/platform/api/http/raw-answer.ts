@@ -12,7 +12,10 @@ export interface RawAnswer {
   readonly last: boolean;
 }
 
-/** Formats a reply, which MUST NOT have a stream. Unless `last` is set, it advertises a keep-alive of `keepAliveMs`. */
+/**
+ * Formats a reply, which MUST NOT have a stream. Unless `last` is set, it advertises a keep-alive of
+ * `keepAliveMs`.
+ */
 export function formatRawAnswer(
   reply: Reply,
   answered: AnsweredRequest,

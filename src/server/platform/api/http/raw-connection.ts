@@ -1,6 +1,7 @@
 /**
- * A fast path that bypasses the streams of node:http. It works as long as each request arrives in a single chunk
- * (raw-request.ts). At the first request that does not, node:http takes over the connection permanently.
+ * A fast path that bypasses the streams of node:http. It works as long as each request arrives in a single
+ * chunk (raw-request.ts). At the first request that does not, node:http takes over the connection
+ * permanently.
  */
 import type { Socket } from 'node:net';
 import { tlsVersionOf } from './http-server.ts';
@@ -16,7 +17,9 @@ export interface RawConnectionOptions {
   readonly headersMs: number;
   readonly requestMs: number;
   readonly keepAliveMs: number;
-  /** Returns false to leave the request to node:http. Otherwise it MUST call the connection's `answer` once. */
+  /**
+   * Returns false to leave the request to node:http. Otherwise it MUST call the connection's `answer` once.
+   */
   serve(request: RawRequest, connection: RawConnection): boolean;
   /** Passes a socket with unread data to node:http. */
   handOver(socket: Socket): void;
@@ -96,8 +99,8 @@ export class RawConnection {
   }
 
   /**
-   * Performs a lingering close: discards input for a moment after the response is sent. Closing with unread data could
-   * reset the connection and lose the response (RFC 9112, section 9.6).
+   * Performs a lingering close: discards input for a moment after the response is sent. Closing with unread
+   * data could reset the connection and lose the response (RFC 9112, section 9.6).
    */
   #finish(): void {
     const socket = this.socket;

@@ -4,9 +4,10 @@ import type { ListenerLimits } from './listener-limits.ts';
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Limits the memory for incomplete bodies of all connections together, because their senders are not authenticated yet.
- * If new bodies were refused, stalled ones could keep everybody out. So the body that has not grown for the longest
- * time is evicted instead. A buffer grows by doubling, so sending single bytes does not keep it.
+ * Limits the memory for incomplete bodies of all connections together, because their senders are not
+ * authenticated yet. If new bodies were refused, stalled ones could keep everybody out. So the body that has
+ * not grown for the longest time is evicted instead. A buffer grows by doubling, so sending single bytes does
+ * not keep it.
  */
 export class BodyMemory {
   readonly #limit: number;
@@ -19,7 +20,9 @@ export class BodyMemory {
     this.#limit = limit;
   }
 
-  /** Sets the bytes of a body, and evicts others until they fit. Returns false if they exceed the whole limit. */
+  /**
+   * Sets the bytes of a body, and evicts others until they fit. Returns false if they exceed the whole limit.
+   */
   take(evict: () => void, bytes: number): boolean {
     this.release(evict);
     if (bytes > this.#limit) return false;
@@ -45,10 +48,11 @@ export type ReadBody = Buffer | 'too-large' | 'no-memory';
 const MIN_CAPACITY = 1024;
 
 /**
- * Reads a whole body of at most `limit` bytes. `announced` is the Content-Length, if any. `done` is called once, or
- * never if the client disconnects. It is a callback because a promise costs more on this hot path.
+ * Reads a whole body of at most `limit` bytes. `announced` is the Content-Length, if any. `done` is called
+ * once, or never if the client disconnects. It is a callback because a promise costs more on this hot path.
  *
- * A body in several chunks is copied into one buffer, because even a one-byte chunk retains hundreds of bytes.
+ * A body in several chunks is copied into one buffer, because even a one-byte chunk retains hundreds of
+ * bytes.
  */
 export function readBody(
   request: IncomingMessage,
@@ -59,7 +63,10 @@ export function readBody(
   let held: Buffer = EMPTY;
   let size = 0;
   const evict = (): void => finish('no-memory');
-  /** Returns false if the body exceeds the memory budget. The old buffer is not counted, as it is dropped at once. */
+  /**
+   * Returns false if the body exceeds the memory budget. The old buffer is not counted, as it is dropped at
+   * once.
+   */
   const grow = (needed: number): boolean => {
     const capacity = Math.min(announced ?? limit, Math.max(needed, 2 * held.length, MIN_CAPACITY));
     if (!memory.take(evict, capacity)) return false;
@@ -92,8 +99,8 @@ export function readBody(
 }
 
 /**
- * Discards the rest of a body, because many clients read the response only after they have sent everything. Closes
- * the connection if that exceeds `requestMs` or `discardedBytes`.
+ * Discards the rest of a body, because many clients read the response only after they have sent everything.
+ * Closes the connection if that exceeds `requestMs` or `discardedBytes`.
  */
 export function discardRest(request: IncomingMessage, limits: ListenerLimits): void {
   const close = (): void => void request.socket.destroy();

@@ -5,9 +5,9 @@ import type { Socket } from 'node:net';
 import type { Reply, ReplyStream } from '../protocol.ts';
 
 /**
- * Sends the body and closes `stream`. The response head MUST already be written. If the stream fails, this destroys the
- * connection, so that the client notices the truncation, and rejects. `idleMs` is the timeout for a client that stops
- * reading.
+ * Sends the body and closes `stream`. The response head MUST already be written. If the stream fails, this
+ * destroys the connection, so that the client notices the truncation, and rejects. `idleMs` is the timeout
+ * for a client that stops reading.
  */
 export async function sendStream(
   response: ServerResponse,
@@ -28,7 +28,10 @@ export async function sendStream(
   }
 }
 
-/** Returns the reply, which the caller MUST write at once. Its `release` is called when it has left this process. */
+/**
+ * Returns the reply, which the caller MUST write at once. Its `release` is called when it has left this
+ * process.
+ */
 export function releaseWhenSent(reply: Reply, socket: Socket): Reply {
   const { stream, release } = reply;
   if (release === undefined) return reply;

@@ -10,8 +10,8 @@ export function decodeBase64(text: string): Buffer | string {
   }
   const pads = text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0;
   const bytes = Buffer.from(text, 'base64');
-  // Buffer skips invalid characters, which the length check detects. It also accepts the two base64url characters, so
-  // check for those explicitly.
+  // Buffer skips invalid characters, which the length check detects. It also accepts the two base64url
+  // characters, so check for those explicitly.
   if (bytes.length !== (text.length / 4) * 3 - pads || text.includes('-') || text.includes('_')) {
     return 'Invalid Base64 character';
   }

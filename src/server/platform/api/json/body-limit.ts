@@ -1,6 +1,6 @@
 /**
- * Derives an operation's body limit from its input shape. It assumes the longest encoding (each UTF-16 unit escaped as
- * six characters), so that no valid request is refused for its size.
+ * Derives an operation's body limit from its input shape. It assumes the longest encoding (each UTF-16 unit
+ * escaped as six characters), so that no valid request is refused for its size.
  */
 import type { Shape } from '../../../../base/aws/shape.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The constraints of the service model, each with a test and AWS's message. Constraints on the members of a list or map
- * are reported on the container ("Member must satisfy constraint: [...]").
+ * The constraints of the service model, each with a test and AWS's message. Constraints on the members of a
+ * list or map are reported on the container ("Member must satisfy constraint: [...]").
  */
 import type { Shape } from '../../../../base/aws/shape.ts';
 
@@ -54,9 +54,9 @@ const range = (min: number | undefined, max: number | undefined): Constraint[] =
 
 /** Compiles a pattern of a service model. */
 export function modelPattern(source: string): RegExp {
-  // The models' patterns must match the whole value, even if they are not anchored. Unicode classes need the `u` flag,
-  // but it makes some escapes in other patterns invalid. Java's `\s` matches only ASCII white space; the models use it
-  // only inside brackets.
+  // The models' patterns must match the whole value, even if they are not anchored. Unicode classes need the
+  // `u` flag, but it makes some escapes in other patterns invalid. Java's `\s` matches only ASCII white
+  // space; the models use it only inside brackets.
   const ascii = source.replaceAll('\\s', ' \\t\\n\\v\\f\\r');
   return new RegExp(`^(?:${ascii})$`, source.includes('\\p{') ? 'u' : '');
 }

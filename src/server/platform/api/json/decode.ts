@@ -1,7 +1,7 @@
 /**
- * Decodes parsed JSON or CBOR into the input of an operation, with decoders compiled from its shape. As on AWS, unknown
- * members are ignored, null means absent, and the last of duplicate members counts. A wrong JSON type causes a
- * SerializationException with AWS's message, which never contains the value.
+ * Decodes parsed JSON or CBOR into the input of an operation, with decoders compiled from its shape. As on
+ * AWS, unknown members are ignored, null means absent, and the last of duplicate members counts. A wrong JSON
+ * type causes a SerializationException with AWS's message, which never contains the value.
  */
 import { isUtf8 } from 'node:buffer';
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
@@ -124,7 +124,9 @@ function structureDecoder(shape: StructureShape, leaves: Leaves): Decode<Fields>
   };
 }
 
-/** Returns AWS's SerializationException for a value of the wrong type. The message never includes the value. */
+/**
+ * Returns AWS's SerializationException for a value of the wrong type. The message never includes the value.
+ */
 export function mismatch(json: unknown, wanted: string): ServiceError {
   if (Array.isArray(json)) return serialization('Start of list found where not expected');
   if (typeof json === 'object') return serialization('Start of structure or map found where not expected.');

@@ -1,13 +1,16 @@
 /**
- * Encodes an operation's output as AWS JSON 1.1, with encoders compiled from its shape. Blobs are base64, timestamps
- * are seconds since the epoch with a fraction, and absent members are left out. Throws TypeError for a value that does
- * not fit its shape, which is a programming error.
+ * Encodes an operation's output as AWS JSON 1.1, with encoders compiled from its shape. Blobs are base64,
+ * timestamps are seconds since the epoch with a fraction, and absent members are left out. Throws TypeError
+ * for a value that does not fit its shape, which is a programming error.
  */
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
 
 export type Encode = (value: unknown) => string;
 
-/** Returns a function that serialises a value to JSON text. Members that are not in the shape are never written. */
+/**
+ * Returns a function that serialises a value to JSON text. Members that are not in the shape are never
+ * written.
+ */
 export function compileEncoder(shape: Shape): Encode {
   switch (shape.type) {
     case 'string':

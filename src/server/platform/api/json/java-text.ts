@@ -1,7 +1,10 @@
 /** Formats values for validation errors as AWS does. */
 import type { Shape } from '../../../../base/aws/shape.ts';
 
-/** Whether errors must omit the value, as on AWS: true if the shape is or contains a blob or a sensitive member. */
+/**
+ * Whether errors must omit the value, as on AWS: true if the shape is or contains a blob or a sensitive
+ * member.
+ */
 export function isRedacted(shape: Shape): boolean {
   switch (shape.type) {
     case 'blob':

@@ -1,7 +1,7 @@
 /**
- * Checks decoded values against the constraints of the service model, with checks compiled from its shape. All failures
- * are listed in one ValidationException, in the model's order, as AWS does: "2 validation errors detected: Value null
- * at 'keyId' failed to satisfy constraint: Member must not be null; ...".
+ * Checks decoded values against the constraints of the service model, with checks compiled from its shape.
+ * All failures are listed in one ValidationException, in the model's order, as AWS does: "2 validation errors
+ * detected: Value null at 'keyId' failed to satisfy constraint: Member must not be null; ...".
  */
 
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
@@ -114,7 +114,10 @@ function mapCheck(shape: MapShape): Check {
   };
 }
 
-/** Returns the message for invalid scalar members of a container. AWS lists all constraints if any is violated. */
+/**
+ * Returns the message for invalid scalar members of a container. AWS lists all constraints if any is
+ * violated.
+ */
 function brokenBy(values: readonly unknown[], constraints: readonly Constraint[]): string | undefined {
   for (const value of values) {
     if (value === null) return 'constraint: [Member must not be null]';
@@ -125,7 +128,9 @@ function brokenBy(values: readonly unknown[], constraints: readonly Constraint[]
   return undefined;
 }
 
-/** Whether errors in a member get their own path. Errors in scalar members are reported on their list or map. */
+/**
+ * Whether errors in a member get their own path. Errors in scalar members are reported on their list or map.
+ */
 const isNested = (shape: Shape): boolean =>
   shape.type === 'structure' || shape.type === 'list' || shape.type === 'map';
 

@@ -1,7 +1,8 @@
 /**
- * The content coding aws-chunked: `<hex size>[;chunk-signature=<hex>]\r\n<data>\r\n`, ended by a chunk of size 0, then
- * trailing headers and an empty line ("Signature calculations ... transferring payload in multiple chunks"). Data is
- * passed on as it arrives, so a reader MUST read to the end before it acts on the data.
+ * The content coding aws-chunked: `<hex size>[;chunk-signature=<hex>]\r\n<data>\r\n`, ended by a chunk of
+ * size 0, then trailing headers and an empty line ("Signature calculations ... transferring payload in
+ * multiple chunks"). Data is passed on as it arrives, so a reader MUST read to the end before it acts on the
+ * data.
  */
 import { createHash, type Hash, hash } from 'node:crypto';
 import type { ChunkVerifier } from '../../auth/sigv4/chunk-signatures.ts';
@@ -40,7 +41,9 @@ export class ChunkedDecoder {
     this.#form = form;
   }
 
-  /** Decodes more input and yields its payload data. Throws RestXmlError for bad framing or a bad signature. */
+  /**
+   * Decodes more input and yields its payload data. Throws RestXmlError for bad framing or a bad signature.
+   */
   *push(bytes: Buffer): Generator<Buffer> {
     for (let at = 0; at < bytes.length; ) {
       if (this.#state === 'end') {

@@ -46,8 +46,8 @@ function factsOf(error: ServiceError): ErrorFacts {
 }
 
 /**
- * Returns the `<Error>` response, inside `<ErrorResponse>` if `isWrapped`, as clients of S3 Control expect. An unmapped
- * server fault becomes InternalError.
+ * Returns the `<Error>` response, inside `<ErrorResponse>` if `isWrapped`, as clients of S3 Control expect.
+ * An unmapped server fault becomes InternalError.
  */
 export function errorReply(error: ServiceError, isWrapped: (head: HttpHead) => boolean = () => false): Reply {
   const [status, code] = statusAndCode(error);

@@ -10,7 +10,10 @@ export interface ErrorFacts {
 
 const NOT_IMPLEMENTED = 501;
 
-/** An error with its own HTTP status, and optional XML elements and headers. Status 501 counts as a client fault. */
+/**
+ * An error with its own HTTP status, and optional XML elements and headers. Status 501 counts as a client
+ * fault.
+ */
 export class RestXmlError extends ServiceError {
   readonly status: number;
   readonly facts: ErrorFacts;

@@ -30,8 +30,8 @@ const forms: ReadonlyMap<string, { readonly signed: boolean; readonly trailer: b
 ]);
 
 /**
- * Returns a body that is decoded and verified as it is read. `seed` is called when reading starts, which is after
- * authentication. Throws ServiceError if the headers are invalid or declare more than `limit` bytes.
+ * Returns a body that is decoded and verified as it is read. `seed` is called when reading starts, which is
+ * after authentication. Throws ServiceError if the headers are invalid or declare more than `limit` bytes.
  */
 export function openPayload(
   head: HttpHead,
@@ -59,8 +59,8 @@ export function openPayload(
 }
 
 /**
- * Returns `x-amz-content-sha256`, or throws RestXmlError if it is invalid. Only presigned and anonymous requests may
- * omit it, and their payload then counts as unsigned.
+ * Returns `x-amz-content-sha256`, or throws RestXmlError if it is invalid. Only presigned and anonymous
+ * requests may omit it, and their payload then counts as unsigned.
  */
 export function declaredHash(head: HttpHead): string {
   const declared = head.get('x-amz-content-sha256');

@@ -15,14 +15,17 @@ const ELEMENTS = '#elements';
 /** Text, an element with members, or several elements of one name. */
 export type XmlValue = string | XmlElement | readonly XmlValue[];
 /**
- * Members by name. Names that begin with `@` are attributes, and `#text` is the element's own text. `#elements` is a
- * list of single-member objects, for interleaving children with different names.
+ * Members by name. Names that begin with `@` are attributes, and `#text` is the element's own text.
+ * `#elements` is a list of single-member objects, for interleaving children with different names.
  */
 export interface XmlElement {
   readonly [name: string]: XmlValue | undefined;
 }
 
-/** Returns a document with its XML declaration. Values are escaped but names are not, so names MUST be trusted. */
+/**
+ * Returns a document with its XML declaration. Values are escaped but names are not, so names MUST be
+ * trusted.
+ */
 export function writeXml(root: string, members: XmlElement, namespace?: string): string {
   const content = namespace === undefined ? members : { [`${ATTRIBUTE}xmlns`]: namespace, ...members };
   return DECLARATION + writeElement(root, content);
@@ -53,8 +56,9 @@ const enclose = (name: string, attributes: string, content: string): string =>
   content === '' ? `<${name}${attributes}/>` : `<${name}${attributes}>${content}</${name}>`;
 
 /**
- * Line endings are escaped, because parsers turn a bare CR into LF and some trim text. Object keys may also contain
- * characters that XML 1.0 cannot represent. Like S3, this server writes them as XML 1.1 character references.
+ * Line endings are escaped, because parsers turn a bare CR into LF and some trim text. Object keys may also
+ * contain characters that XML 1.0 cannot represent. Like S3, this server writes them as XML 1.1 character
+ * references.
  */
 function escapeText(text: string): string {
   if (PLAIN.test(text)) return text;
@@ -172,8 +176,8 @@ const MAX_ATTRIBUTES = 32;
 const CHUNK_CHARACTERS = 4096;
 
 /**
- * Returns the root element, which must be named `root` in any namespace, or throws MalformedXML. DOCTYPE is refused, so
- * only XML's five predefined entities can occur.
+ * Returns the root element, which must be named `root` in any namespace, or throws MalformedXML. DOCTYPE is
+ * refused, so only XML's five predefined entities can occur.
  */
 export function parseXml(body: Buffer, root: string): XmlNode {
   try {

@@ -1,6 +1,6 @@
 /**
- * Smithy RPC v2 CBOR: POST /service/<service>/operation/<operation> with the header `smithy-protocol`, which newer SDKs
- * use for the services whose models list it first (smithy.io, "Smithy RPC v2 CBOR protocol").
+ * Smithy RPC v2 CBOR: POST /service/<service>/operation/<operation> with the header `smithy-protocol`, which
+ * newer SDKs use for the services whose models list it first (smithy.io, "Smithy RPC v2 CBOR protocol").
  */
 import type { Service } from '../../../../base/aws/call.ts';
 import type { ServiceError } from '../../../../base/errors.ts';

@@ -6,18 +6,22 @@ import { type EntryFacts, entryFacts } from '../entry-facts.ts';
 import type { Edit, KeyRange } from './pages.ts';
 
 /**
- * Adds a value to those of a name. All names of a topic are read together. Null removes the name, but a value that
- * follows before the next snapshot is merged with the stored one.
+ * Adds a value to those of a name. All names of a topic are read together. Null removes the name, but a value
+ * that follows before the next snapshot is merged with the stored one.
  */
 export type Put<Value> = (topic: string, name: string, value: Value | null) => void;
 
-/** Derives one kind of value from the journal. It has no state, so that any node can begin at any snapshot. */
+/**
+ * Derives one kind of value from the journal. It has no state, so that any node can begin at any snapshot.
+ */
 export interface Reducer<Value extends Json = Json> {
   /** It is part of the stored keys. */
   readonly name: string;
   /** Called once for each event, in order, but not for its copies in other accounts. */
   apply(entry: JournalEntry, facts: EntryFacts, put: Put<Value>): void;
-  /** Called if entries from before `time`, in ms since the epoch, are gone, and their values may be missing. */
+  /**
+   * Called if entries from before `time`, in ms since the epoch, are gone, and their values may be missing.
+   */
   gap?(time: number, put: Put<Value>): void;
   /** It MUST be associative, and MUST NOT change its arguments. */
   merge(earlier: Value, later: Value): Value;

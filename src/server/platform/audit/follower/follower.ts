@@ -1,12 +1,15 @@
 /**
- * Feeds the journal to reducers, and answers questions about their values: docs/internals/decisions/one-journal.md#derived-data.
+ * Feeds the journal to reducers, and answers questions about their values:
+ * docs/internals/decisions/one-journal.md#derived-data.
  *
- * An answer is the stored snapshot, merged with the values of the entries after it. Any node can therefore answer, and
- * includes every acknowledged event. Saving moves those values into the snapshot together with its index, so no entry
- * counts twice. A node that finds another's snapshot forgets its own values, and continues from there.
+ * An answer is the stored snapshot, merged with the values of the entries after it. Any node can therefore
+ * answer, and includes every acknowledged event. Saving moves those values into the snapshot together with
+ * its index, so no entry counts twice. A node that finds another's snapshot forgets its own values, and
+ * continues from there.
  *
- * A question that needs a damaged page fails. The next save derives the keys of that page from the journal again. If
- * retention has removed entries, the reducers record a gap, so that nothing reads as if it had never happened.
+ * A question that needs a damaged page fails. The next save derives the keys of that page from the journal
+ * again. If retention has removed entries, the reducers record a gap, so that nothing reads as if it had
+ * never happened.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -72,8 +75,8 @@ export class Follower {
   }
 
   /**
-   * Returns the values of a topic by name. They include every event that any node had acknowledged before this call.
-   * Rejects with RowError while their page is damaged, or with JournalError.
+   * Returns the values of a topic by name. They include every event that any node had acknowledged before
+   * this call. Rejects with RowError while their page is damaged, or with JournalError.
    */
   async read<Value extends Json>(
     reducer: Reducer<Value>,
@@ -131,7 +134,10 @@ export class Follower {
     this.#mayBeDamaged = true;
   }
 
-  /** Stores the values of the entries that have been applied. Rejects with StoreError, also if another node saves. */
+  /**
+   * Stores the values of the entries that have been applied. Rejects with StoreError, also if another node
+   * saves.
+   */
   readonly save = coalesceRuns(async () => {
     await this.advance();
     if (this.missingEntries > 0) await this.#parts.recordMissing?.(this.missingEntries);
@@ -179,9 +185,9 @@ export class Follower {
   }
 
   /**
-   * Values may be all that is left of expired entries, so authentic ones are never dropped. If the root is forged or
-   * removed, the known snapshot stays, and is saved over it. If its last entry is not this journal's, it might skip
-   * entries, so all are applied again. Only counts then become too high.
+   * Values may be all that is left of expired entries, so authentic ones are never dropped. If the root is
+   * forged or removed, the known snapshot stays, and is saved over it. If its last entry is not this
+   * journal's, it might skip entries, so all are applied again. Only counts then become too high.
    */
   async #adopt(found: Snapshot, known: Snapshot | undefined): Promise<void> {
     const { journal, reducers, name, onDamage } = this.#parts;

@@ -1,9 +1,9 @@
 /**
  * A sorted map in pages that never change: docs/internals/formats/snapshots.md.
  *
- * The pages form a B-tree, in which a page names each child by its hash. So the id of the top page authenticates every
- * value, and also shows that a key is absent. A change writes new pages for the path to each changed key, and shares
- * all other pages with the tree before it.
+ * The pages form a B-tree, in which a page names each child by its hash. So the id of the top page
+ * authenticates every value, and also shows that a key is absent. A change writes new pages for the path to
+ * each changed key, and shares all other pages with the tree before it.
  */
 import type { Json } from '../../../../base/text/json.ts';
 import { RowError } from '../../database/rows-contract.ts';

@@ -1,10 +1,11 @@
 /**
- * Stores what was derived from the journal up to some index, so that a start reads only later entries and retention can
- * remove the earlier ones: docs/internals/formats/snapshots.md.
+ * Stores what was derived from the journal up to some index, so that a start reads only later entries and
+ * retention can remove the earlier ones: docs/internals/formats/snapshots.md.
  *
- * One row, the root, has a MAC and names the top of a tree of pages. Replacing it changes all values at once. A save
- * has four steps, and can be killed after any of them:
- * 1. It rewrites the root unchanged. All its later commits expect that version, so an earlier writer can add nothing more.
+ * One row, the root, has a MAC and names the top of a tree of pages. Replacing it changes all values at once.
+ * A save has four steps, and can be killed after any of them:
+ * 1. It rewrites the root unchanged. All its later commits expect that version, so an earlier writer can add
+ *    nothing more.
  * 2. It deletes what earlier saves have left, and writes the new pages under the next generation.
  * 3. It replaces the root, and lists the pages that are no longer used.
  * 4. `sweep` deletes those.
@@ -131,8 +132,9 @@ export class Snapshots {
   }
 
   /**
-   * Stores `base` with the edit, and returns the result. Call `sweep` once nothing reads `base` any more. Rejects with
-   * DamagedPageError, or with StoreError `conflict` if `base` has been replaced or another save begins meanwhile.
+   * Stores `base` with the edit, and returns the result. Call `sweep` once nothing reads `base` any more.
+   * Rejects with DamagedPageError, or with StoreError `conflict` if `base` has been replaced or another save
+   * begins meanwhile.
    */
   async save<Change>(base: Snapshot, position: Position, edit: Edit<Change>): Promise<Snapshot> {
     const claim = await this.#claim(base);

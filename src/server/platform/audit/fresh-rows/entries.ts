@@ -12,7 +12,9 @@ const NAME_FIELD = `"name":"${ROWS_CHANGED}"`;
 export type RowEntry = readonly [table: string, id: string, state: string];
 
 export interface RowsChanged {
-  /** Only a single server of commit 3af76ff0 wrote this, and a converted log keeps it. It orders the changes. */
+  /**
+   * Only a single server of commit 3af76ff0 wrote this, and a converted log keeps it. It orders the changes.
+   */
   readonly sequence?: number;
   readonly rows: readonly RowEntry[];
 }

@@ -53,16 +53,21 @@ const PAGE = 500;
 const NAMED = 10;
 
 export class FreshRows {
-  /** All reads and commits of the server MUST go through this store. Deciding rows are unusable until `open`. */
+  /**
+   * All reads and commits of the server MUST go through this store. Deciding rows are unusable until `open`.
+   */
   readonly store: Store;
   /** The rows that contradicted the journal when they were last read, by key. */
   readonly refused = new Map<string, RefusedRow>();
   /**
-   * While `starting` or `held`, refused rows can be read, so that the server can start and its operator can be asked.
-   * It MUST then serve no tenant and run no job.
+   * While `starting` or `held`, refused rows can be read, so that the server can start and its operator can
+   * be asked. It MUST then serve no tenant and run no job.
    */
   mode: 'starting' | 'held' | 'serving' = 'starting';
-  /** Set if the server was held after its start. Its jobs and hosts are running, so refused rows stay unreadable. */
+  /**
+   * Set if the server was held after its start. Its jobs and hosts are running, so refused rows stay
+   * unreadable.
+   */
   #wasServing = false;
   readonly #parts: RowLogParts;
   readonly #tables: ReadonlyMap<TableName, Table<object>>;

@@ -1,6 +1,6 @@
 /**
- * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries give.
- * The states follow the journal. Before a row is compared, they catch up if it may have changed.
+ * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries
+ * give. The states follow the journal. Before a row is compared, they catch up if it may have changed.
  */
 
 import type { Clock } from '../../../../base/clock.ts';
@@ -54,7 +54,10 @@ export interface Decision {
   readonly event: string;
 }
 
-/** The row of the table `setting` that lists the gaps. If its loss counted, a second failover would hold the server. */
+/**
+ * The row of the table `setting` that lists the gaps. If its loss counted, a second failover would hold the
+ * server.
+ */
 export const GAPS_ROW = 'gaps';
 const isDecision = (rows: readonly RowEntry[]): boolean =>
   rows.some(([table, id]) => table !== 'setting' || id !== GAPS_ROW);
@@ -86,8 +89,8 @@ export class RowLog {
   /** The entries of this node's commits that have not been read from the journal yet. */
   readonly #unread = new Set<string>();
   /**
-   * The keys of the rows that commits or the change feed have named since the journal was read. The empty id stands for a
-   * whole table. Each mention has an object of its own.
+   * The keys of the rows that commits or the change feed have named since the journal was read. The empty id
+   * stands for a whole table. Each mention has an object of its own.
    */
   readonly #behind = new Map<string, object>();
 
@@ -135,7 +138,10 @@ export class RowLog {
     return this.#behind.has(keyOf({ table, id })) || this.#behind.has(keyOf({ table, id: '' }));
   }
 
-  /** Returns whether any row whose id begins with `prefix`, and whose key is not before `first`, may have changed. */
+  /**
+   * Returns whether any row whose id begins with `prefix`, and whose key is not before `first`, may have
+   * changed.
+   */
   isRangeBehind(table: TableName, prefix: string, first: string): boolean {
     const start = keyOf({ table, id: prefix });
     return (
@@ -252,8 +258,8 @@ export class RowLog {
   }
 
   /**
-   * Computes the new states in steps, on a copy. The returned function puts them in force at once, so that no read or
-   * snapshot sees a part of them.
+   * Computes the new states in steps, on a copy. The returned function puts them in force at once, so that no
+   * read or snapshot sees a part of them.
    */
   async #prepare(rows: readonly RowEntry[]): Promise<() => void> {
     const next = this.states.copy();

@@ -1,4 +1,7 @@
-/** Stores the states of rows, so that a start reads only the journal's end: docs/internals/formats/fresh-rows.md. */
+/**
+ * Stores the states of rows, so that a start reads only the journal's end:
+ * docs/internals/formats/fresh-rows.md.
+ */
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { Store } from '../../database/contract.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
@@ -40,9 +43,10 @@ export class SavedStates {
   }
 
   /**
-   * Stores the states as they are when it calls `current`, unless that returns undefined. Rejects with StoreError, also if
-   * another node stores a snapshot, or with RowError for a damaged page. The next save then replaces all pages.
-   * With `isChecked` it reads every page first, and replaces them all if one is damaged.
+   * Stores the states as they are when it calls `current`, unless that returns undefined. Rejects with
+   * StoreError, also if another node stores a snapshot, or with RowError for a damaged page. The next save
+   * then replaces all pages. With `isChecked` it reads every page first, and replaces them all if one is
+   * damaged.
    */
   async save(current: () => StatesAt | undefined, isChecked = false): Promise<void> {
     const known = this.#base;

@@ -30,8 +30,8 @@ const MAX_ROWS = 32;
 const MAX_CHANGED = 50_000;
 
 /**
- * Neighbouring ids mostly differ only at their end, so a page gives each key as the length that it shares with the one
- * before, and the rest. That takes a third of the memory of separate strings.
+ * Neighbouring ids mostly differ only at their end, so a page gives each key as the length that it shares
+ * with the one before, and the rest. That takes a third of the memory of separate strings.
  */
 interface Page {
   readonly first: string;
@@ -82,14 +82,19 @@ export class StateMap {
     return changed;
   }
 
-  /** Returns the present states, which later changes do not affect. That is cheap, because pages never change. */
+  /**
+   * Returns the present states, which later changes do not affect. That is cheap, because pages never change.
+   */
   copy(): StateMap {
     const copy = new StateMap();
     copy.#pages = [...this.#pages];
     return copy;
   }
 
-  /** Takes over what was set in a copy. This map MUST NOT have changed since, and the copy MUST NOT be used again. */
+  /**
+   * Takes over what was set in a copy. This map MUST NOT have changed since, and the copy MUST NOT be used
+   * again.
+   */
   adopt(copy: StateMap): void {
     [this.#pages, this.#open] = [copy.#pages, copy.#open];
     if (copy.#changed === undefined) this.#changed = undefined;

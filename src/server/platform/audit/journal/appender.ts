@@ -1,4 +1,7 @@
-/** Stores this node's events as batches: alone for calls that change nothing, or within the commit of a change. */
+/**
+ * Stores this node's events as batches: alone for calls that change nothing, or within the commit of a
+ * change.
+ */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { messageOf } from '../../../../base/errors.ts';
@@ -23,7 +26,9 @@ import { Writer } from './writers.ts';
 /** Later calls go into the next batch. The events of one call are never split. */
 const BATCH_BYTES = MIB;
 
-/** Returns a row whose existence means that this node's row key is being replaced, so that it must not append. */
+/**
+ * Returns a row whose existence means that this node's row key is being replaced, so that it must not append.
+ */
 export type AppendFence = () => RowRef | undefined;
 
 interface PendingBatch extends PromiseWithResolvers<void> {
@@ -93,7 +98,9 @@ export class Appender {
     await Promise.allSettled([this.#lastAppend, ...this.#commits]);
   }
 
-  /** Inserts batches until none is pending. It yields first, so that events of the same turn share a batch. */
+  /**
+   * Inserts batches until none is pending. It yields first, so that events of the same turn share a batch.
+   */
   async #run(): Promise<void> {
     await turn();
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {

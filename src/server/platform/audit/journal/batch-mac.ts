@@ -1,6 +1,7 @@
 /**
- * The MAC of a batch: docs/internals/formats/journal-blocks.md, "Batches". An engine derives a key for each writer, so the front
- * computes these MACs itself, and no call waits a second time for an engine. The key authenticates nothing else.
+ * The MAC of a batch: docs/internals/formats/journal-blocks.md, "Batches". An engine derives a key for each
+ * writer, so the front computes these MACs itself, and no call waits a second time for an engine. The key
+ * authenticates nothing else.
  */
 import { createHmac, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { LogBatch } from '../../database/contract.ts';
@@ -31,8 +32,9 @@ export function verifyBatches(
   const keys = new Map<string, Promise<readonly KeyObject[]>>();
   const verify = async ({ data, mac }: LogBatch): Promise<boolean> => {
     if (mac.length !== MAC_SIZE) {
-      // Nodes of commit 3af76ff0 had an engine authenticate each batch, and some may be waiting after an upgrade.
-      // Those nodes ran beside the first ones of 0.3.0, so a finished conversion does not prove that none is left.
+      // Nodes of commit 3af76ff0 had an engine authenticate each batch, and some may be waiting after an
+      // upgrade. Those nodes ran beside the first ones of 0.3.0, so a finished conversion does not prove that
+      // none is left.
       const facts = macFacts('log/batch', id, hash('sha256', data, 'buffer'));
       return (await authenticator.verify([{ ...facts, mac }]))[0] === true;
     }

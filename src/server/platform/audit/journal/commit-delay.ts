@@ -3,13 +3,17 @@
  * and all later events wait for it. (PostgreSQL has the same in `commit_delay`.)
  */
 
-/** The delay is a millisecond for each so many expected events, so only a busy server waits longer than one. */
+/**
+ * The delay is a millisecond for each so many expected events, so only a busy server waits longer than one.
+ */
 const EVENTS_PER_MS = 8;
 const MAX_DELAY_MS = 5;
 
 /** Adapts the target batch size to the current load. */
 export class CommitDelay {
-  /** Event counts of the last two writes. Under steady load, each concurrent call has an event in one of them. */
+  /**
+   * Event counts of the last two writes. Under steady load, each concurrent call has an event in one of them.
+   */
   #last = 0;
   #before = 0;
   #enough = 0;

@@ -102,11 +102,12 @@ export interface DecodedBatch {
 }
 
 /**
- * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws RangeError if the
- * events do not fit.
+ * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws
+ * RangeError if the events do not fit.
  *
- * Both stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of buffers have lived
- * that long. So they share their bytes, and these are not from Node's pool, of which a view keeps 64 KiB alive.
+ * Both stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of buffers
+ * have lived that long. So they share their bytes, and these are not from Node's pool, of which a view keeps
+ * 64 KiB alive.
  */
 export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
   const text = JSON.stringify(header);

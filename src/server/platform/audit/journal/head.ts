@@ -32,7 +32,10 @@ export interface StoredHead {
   readonly mac: Uint8Array;
 }
 
-/** Returns the head, and the range of ids of the waiting batches. A head that equals `known` is not verified again. */
+/**
+ * Returns the head, and the range of ids of the waiting batches. A head that equals `known` is not verified
+ * again.
+ */
 export async function readHead(
   { store, authenticator }: LogParts<BatchSource>,
   known?: StoredHead,
@@ -46,7 +49,9 @@ export async function readHead(
   return { head: JSON.parse(content.toString()), mac, waiting };
 }
 
-/** Begins an empty journal at index `first`. Does nothing if the store has a journal, or what is left of one. */
+/**
+ * Begins an empty journal at index `first`. Does nothing if the store has a journal, or what is left of one.
+ */
 export async function createHead(
   { store, authenticator }: LogParts,
   { name, first = 0, isImporting }: Pick<Head, 'name' | 'isImporting'> & { readonly first?: number },
@@ -71,7 +76,9 @@ export interface Extension {
   readonly refused?: readonly bigint[];
 }
 
-/** Appends events and replaces the head. Returns undefined if the head had changed, or the answer was lost. */
+/**
+ * Appends events and replaces the head. Returns undefined if the head had changed, or the answer was lost.
+ */
 export async function extendLog(
   { store, authenticator }: LogParts,
   { head: before, mac: oldMac }: StoredHead,

@@ -62,7 +62,10 @@ export class BlockJournal implements ServerJournal {
   #keepFrom = 0;
   /** When this node last found a loss that the head does not record. */
   #ownLoss = 0;
-  /** While the head is damaged or numbering keeps failing, new events might never be numbered, so they are refused. */
+  /**
+   * While the head is damaged or numbering keeps failing, new events might never be numbered, so they are
+   * refused.
+   */
   #damage: JournalError | undefined;
   #failingSince: number | undefined;
 
@@ -70,7 +73,10 @@ export class BlockJournal implements ServerJournal {
     this.#options = options;
   }
 
-  /** Reads the head. A store without a journal gets a new one, which is called `name`. Rejects with JournalError. */
+  /**
+   * Reads the head. A store without a journal gets a new one, which is called `name`. Rejects with
+   * JournalError.
+   */
   async open(authenticator: LogAuthenticator, name: string): Promise<void> {
     const parts = { store: this.#options.store, authenticator };
     try {
@@ -212,7 +218,9 @@ export class BlockJournal implements ServerJournal {
     return this.#open.reader.indexBefore(time);
   }
 
-  /** Protects the entries from `index` on against retention. Until this is called, all entries are protected. */
+  /**
+   * Protects the entries from `index` on against retention. Until this is called, all entries are protected.
+   */
   keepFrom(index: number): void {
     this.#keepFrom = index;
   }
@@ -230,7 +238,9 @@ export class BlockJournal implements ServerJournal {
     await this.catchUp();
   }
 
-  /** Moves the journal to the current row key. It MUST be called before anything is appended under that key. */
+  /**
+   * Moves the journal to the current row key. It MUST be called before anything is appended under that key.
+   */
   async replaceMacs(progress: (blocks: number) => void): Promise<void> {
     const { parts, appender } = this.#open;
     await replaceLogMacs(parts, progress);
@@ -256,7 +266,10 @@ export class BlockJournal implements ServerJournal {
     return assertDefined(this.#stored, 'head of the audit log').head;
   }
 
-  /** Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under load. */
+  /**
+   * Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under
+   * load.
+   */
   async #catchUp(): Promise<void> {
     const { parts, appender } = this.#open;
     const { clock } = this.#options;

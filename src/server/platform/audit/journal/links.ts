@@ -1,10 +1,10 @@
 /**
  * Ties each head that a process accepts to the one before it.
  *
- * A MAC shows only that some node has made a head or a block. A writer of the database can show two nodes different
- * batches, and so have both number the same indexes. A node that had read the shorter branch would then continue in
- * the longer one, and never see its first entries, such as a revocation. So the blocks between two heads must form a
- * chain, and a later read must find those very blocks.
+ * A MAC shows only that some node has made a head or a block. A writer of the database can show two nodes
+ * different batches, and so have both number the same indexes. A node that had read the shorter branch would
+ * then continue in the longer one, and never see its first entries, such as a revocation. So the blocks
+ * between two heads must form a chain, and a later read must find those very blocks.
  */
 import { hash } from 'node:crypto';
 import type { BlockHeader, Head } from './format.ts';
@@ -19,7 +19,10 @@ export class Links {
   readonly #hashes = new Map<number, string>();
   #from = Infinity;
 
-  /** Rejects with JournalError unless `next` continues `known`. Retention may have removed the blocks in between. */
+  /**
+   * Rejects with JournalError unless `next` continues `known`. Retention may have removed the blocks in
+   * between.
+   */
   async follow(store: JournalStore, known: Head, next: Head): Promise<void> {
     if (next.id !== known.id || next.size < known.size) throw notContinued(store, known);
     if (next.first > known.size) {
@@ -53,7 +56,10 @@ export class Links {
     }
   }
 
-  /** Whether a block may belong to this history. For blocks from before the first head, only their chain shows it. */
+  /**
+   * Whether a block may belong to this history. For blocks from before the first head, only their chain shows
+   * it.
+   */
   readonly isKnown = ({ first, header }: HeaderRow): boolean =>
     first < this.#from || this.#hashes.get(first) === hash('sha256', header);
 }

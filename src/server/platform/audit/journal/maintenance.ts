@@ -11,9 +11,10 @@ const REPORT_EVERY = 100_000;
 const TRIES = 10;
 
 /**
- * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so that a missing
- * segment is never mistaken for one that was removed on purpose. What cannot be done now is left for the next call.
- * Before anything is dropped, `announce` gets the index of the first entry that stays.
+ * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so
+ * that a missing segment is never mistaken for one that was removed on purpose. What cannot be done now is
+ * left for the next call. Before anything is dropped, `announce` gets the index of the first entry that
+ * stays.
  */
 export async function expireSegments(
   parts: LogParts,
@@ -44,7 +45,8 @@ export async function expireSegments(
 /** A block that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
 export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
   const { store, authenticator } = parts;
-  // The head comes first. A node that has only the former key then cannot number, or refuse batches as forged.
+  // The head comes first. A node that has only the former key then cannot number, or refuse batches as
+  // forged.
   let stored: StoredHead | undefined;
   for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
     stored = await extendLog(parts, await readHead(parts), { now: 0 });

@@ -1,4 +1,6 @@
-/** Gives indexes to the batches that wait in the store: docs/internals/formats/journal-blocks.md, "Numbering". */
+/**
+ * Gives indexes to the batches that wait in the store: docs/internals/formats/journal-blocks.md, "Numbering".
+ */
 import { verifyBatches } from './batch-mac.ts';
 import { type DecodedBatch, decodeBatch, type Head, type LogRecord } from './format.ts';
 import { extendLog, type LogParts, type StoredHead } from './head.ts';
@@ -6,8 +8,8 @@ import { BATCH_PAGE_BYTES, type BatchRange, type BatchSource } from './store.ts'
 import { WriterStates } from './writers.ts';
 
 /**
- * The batches that this process has encoded, by their bytes. If a store returns the very same object, the batch is
- * unchanged, and need not be verified or decoded.
+ * The batches that this process has encoded, by their bytes. If a store returns the very same object, the
+ * batch is unchanged, and need not be verified or decoded.
  */
 export type OwnBatches = WeakMap<Uint8Array, DecodedBatch>;
 

@@ -1,4 +1,7 @@
-/** The journal's store in PostgreSQL, which all nodes of a database share: docs/internals/formats/journal-postgres.md. */
+/**
+ * The journal's store in PostgreSQL, which all nodes of a database share:
+ * docs/internals/formats/journal-postgres.md.
+ */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
 import { prepare, type Queryable } from '../../database/postgres/database.ts';
@@ -24,7 +27,9 @@ const PAGE_BATCHES = 500;
 /** One step of a search examines this many rows of the index. */
 const INDEX_ROWS = 5000;
 
-/** Returns SQL for a column that is empty if it is too long, so that a hostile row cannot exhaust the memory. */
+/**
+ * Returns SQL for a column that is empty if it is too long, so that a hostile row cannot exhaust the memory.
+ */
 const bounded = (column: string, bytes: number): string =>
   `CASE WHEN octet_length(${column}) <= ${bytes} THEN ${column} ELSE '' END AS ${column}`;
 const MAC_COLUMN = bounded('mac', 64);

@@ -1,6 +1,7 @@
 /**
- * Reads the journal of a data folder from its files, with or without a running server. It writes nothing. It checks
- * every checksum and the chain of blocks, but not the MACs, for which it has no key: only the tree shows a forgery.
+ * Reads the journal of a data folder from its files, with or without a running server. It writes nothing. It
+ * checks every checksum and the chain of blocks, but not the MACs, for which it has no key: only the tree
+ * shows a forgery.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -25,7 +26,10 @@ export interface ReadOptions {
   readonly follow?: AbortSignal;
   /** Begins at this entry. */
   readonly from?: number;
-  /** Leaves out the events that wait for numbering. Otherwise they come last, with indexes that may still change. */
+  /**
+   * Leaves out the events that wait for numbering. Otherwise they come last, with indexes that may still
+   * change.
+   */
   readonly isNumbered?: boolean;
 }
 
@@ -84,7 +88,10 @@ export class JournalFiles {
     }
   }
 
-  /** Returns the events that have no index yet. The head is read last, so that it has those that were numbered meanwhile. */
+  /**
+   * Returns the events that have no index yet. The head is read last, so that it has those that were numbered
+   * meanwhile.
+   */
   async waiting(): Promise<readonly JournalEntry[]> {
     const spooled = await readSpool(this.#folder, this.#found?.spooled ?? 0n);
     const batches = [...spooled, ...(await committedBatches(storePath(dirname(this.#folder))))].sort(byId);

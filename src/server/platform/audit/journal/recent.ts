@@ -1,6 +1,6 @@
 /**
- * Keeps the entries that this process has just numbered. The views and the tree read each entry once within seconds,
- * and would otherwise have to verify, decompress and parse it.
+ * Keeps the entries that this process has just numbered. The views and the tree read each entry once within
+ * seconds, and would otherwise have to verify, decompress and parse it.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { JournalEntry } from '../contract.ts';

@@ -1,6 +1,7 @@
 /**
- * Retries a journal whose disk was full, or whose database was unreachable, by appending an event. A server that is not
- * ready may get no more calls, so it would not notice otherwise that the journal can be written again.
+ * Retries a journal whose disk was full, or whose database was unreachable, by appending an event. A server
+ * that is not ready may get no more calls, so it would not notice otherwise that the journal can be written
+ * again.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { repeat } from '../../../../base/scheduling/repeat.ts';

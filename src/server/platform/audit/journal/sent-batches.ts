@@ -1,6 +1,7 @@
 /**
- * Lets a node recognise its own batches when it reads them back from the database, so that numbering takes their events
- * from memory (numbering.ts, `OwnBatches`). Only a node that has just numbered keeps them, which is mostly the leader.
+ * Lets a node recognise its own batches when it reads them back from the database, so that numbering takes
+ * their events from memory (numbering.ts, `OwnBatches`). Only a node that has just numbered keeps them, which
+ * is mostly the leader.
  */
 import type { LogBatch } from '../../database/contract.ts';
 import { toBase64 } from './local/frames.ts';
@@ -21,7 +22,10 @@ export class SentBatches {
     if (this.#readAt > time - KEEP_MS) this.#byMac.set(toBase64(mac), { data, time });
   }
 
-  /** Returns the batch with the very `data` that was sent, if the database has returned the same bytes and MAC. */
+  /**
+   * Returns the batch with the very `data` that was sent, if the database has returned the same bytes and
+   * MAC.
+   */
   recognise<Batch extends LogBatch>(batch: Batch): Batch {
     this.#readAt = performance.now();
     const key = toBase64(batch.mac);

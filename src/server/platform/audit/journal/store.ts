@@ -1,7 +1,7 @@
 /**
- * The storage below the journal. A store keeps three things: batches that wait for their indexes, blocks of numbered
- * entries, and the head. It verifies nothing, and nothing that it returns is trusted. Each implementation MUST pass
- * the acceptance suite in test/server/platform/audit/journal-suite.ts.
+ * The storage below the journal. A store keeps three things: batches that wait for their indexes, blocks of
+ * numbered entries, and the head. It verifies nothing, and nothing that it returns is trusted. Each
+ * implementation MUST pass the acceptance suite in test/server/platform/audit/journal-suite.ts.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef, StoreCut } from '../../database/contract.ts';
@@ -69,7 +69,10 @@ export interface FoundBlocks {
 export interface BlockSource {
   /** Returns the first index of each segment, in order. Expired segments may be among them. */
   segments(): Promise<readonly number[]>;
-  /** Returns a page that begins with the last block at or before `index`. With a filter, `data` may be left empty. */
+  /**
+   * Returns a page that begins with the last block at or before `index`. With a filter, `data` may be left
+   * empty.
+   */
   blocksFrom(segment: number, index: number, filter?: ReadFilter): Promise<readonly BlockRow[]>;
   /** Returns those of the blocks that exist, in order. */
   blocksAt(segment: number, firsts: readonly number[]): Promise<readonly BlockRow[]>;
@@ -83,7 +86,9 @@ export interface BlockSource {
 
 /** The head, and the batches that it does not include yet. */
 export interface BatchSource extends Pick<BlockSource, 'damaged'> {
-  /** Returns undefined if there is no head. `waiting` MUST cover every batch that was stored before this call. */
+  /**
+   * Returns undefined if there is no head. `waiting` MUST cover every batch that was stored before this call.
+   */
   readHead(): Promise<(HeadRow & { readonly waiting?: BatchRange }) | undefined>;
   /** Returns the first batches of a range, ordered by id. */
   readBatches(range: BatchRange): Promise<readonly WaitingBatch[]>;
@@ -103,15 +108,24 @@ export interface JournalStore extends BatchSource, BlockSource {
   readonly isSegmentFull: boolean;
   /** Stores the first head. It does nothing if the store has a journal, or what is left of one. */
   createHead(head: HeadRow): Promise<void>;
-  /** Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT overlap. */
+  /**
+   * Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT
+   * overlap.
+   */
   append(batch: LogBatch, fence?: RowRef): Promise<void>;
   /** Calls `send` at once, which MUST commit the batch that it is given as `StoreChange.batch`. */
   commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
-  /** Applies an extension atomically and durably. Returns false if the head had changed, or the answer was lost. */
+  /**
+   * Applies an extension atomically and durably. Returns false if the head had changed, or the answer was
+   * lost.
+   */
   extend(extension: StoreExtension): Promise<boolean>;
   /** Returns at most `limit` blocks that begin after the index `after`, in order. */
   headersAfter(segment: number, after: number, limit: number): Promise<readonly HeaderRow[]>;
-  /** A store whose segments can be repaired rejects if this one is damaged, because a repair needs the former MACs. */
+  /**
+   * A store whose segments can be repaired rejects if this one is damaged, because a repair needs the former
+   * MACs.
+   */
   replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void>;
   /** Removes an expired segment. If it is in use, it may be left for a later call. */
   dropSegment(segment: number): Promise<void>;

@@ -1,4 +1,7 @@
-/** Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they are. */
+/**
+ * Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they
+ * are.
+ */
 import { MIB } from '../../../../base/lru-cache.ts';
 import { entryTime } from '../../../../verify/log/entry.ts';
 import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
@@ -66,8 +69,8 @@ export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
 }
 
 /**
- * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after one that is
- * complete. Until then the journal cannot be opened. Rejects with JournalError.
+ * Fills a store that has no journal. It continues an import that was interrupted, and does nothing after one
+ * that is complete. Until then the journal cannot be opened. Rejects with JournalError.
  */
 export async function importLog(parts: LogParts, log: ImportedLog): Promise<void> {
   await createHead(parts, { name: log.name, first: log.first, isImporting: true });

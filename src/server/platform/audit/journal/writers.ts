@@ -1,6 +1,6 @@
 /**
- * Links each batch to the earlier batches of its writer, so that numbering detects removed and repeated batches. A hash
- * chain would not do, because commits run concurrently and may fail.
+ * Links each batch to the earlier batches of its writer, so that numbering detects removed and repeated
+ * batches. A hash chain would not do, because commits run concurrently and may fail.
  */
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';

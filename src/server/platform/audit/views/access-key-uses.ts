@@ -1,6 +1,6 @@
 /**
- * Derives from the journal when each access key and each role was last used (IAM API reference, "GetAccessKeyLastUsed"
- * and "RoleLastUsed").
+ * Derives from the journal when each access key and each role was last used (IAM API reference,
+ * "GetAccessKeyLastUsed" and "RoleLastUsed").
  */
 import { parseBody } from '../../../../verify/log/entry.ts';
 import type { Reducer } from '../follower/fold.ts';
@@ -14,8 +14,8 @@ export type AccessKeyUse = {
 };
 
 /**
- * The topic is the id of a long-term access key, or the unique id of a role, and has one empty name. A refused request
- * counts too, because its signature was valid. Role sessions count as uses of the role.
+ * The topic is the id of a long-term access key, or the unique id of a role, and has one empty name. A
+ * refused request counts too, because its signature was valid. Role sessions count as uses of the role.
  */
 export const accessKeyUses: Reducer<AccessKeyUse> = {
   name: 'access-key',

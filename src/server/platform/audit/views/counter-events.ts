@@ -1,7 +1,7 @@
 /**
- * Events that open and close the counters of an engine session. They let a reader of the journal check that no use of a
- * key is missing: uses of a key material in a session are numbered from 1, and the closing event has the last number.
- * Closing events belong to the accounts of the keys, so that each tenant finds its own.
+ * Events that open and close the counters of an engine session. They let a reader of the journal check that
+ * no use of a key is missing: uses of a key material in a session are numbered from 1, and the closing event
+ * has the last number. Closing events belong to the accounts of the keys, so that each tenant finds its own.
  */
 import { assertDefined, parseKmsArn } from '../../../../base/ids.ts';
 import type { EventFacts } from '../contract.ts';
@@ -24,7 +24,10 @@ export interface Counter {
 export const sessionOpened = (home: EventAccount, time: number, session: string, lane: string): EventFacts =>
   lockholmEvent(OPENED, home, time, { session, lane });
 
-/** Returns the closing events, the tenants' first. The last event, in the home account, marks the session as closed. */
+/**
+ * Returns the closing events, the tenants' first. The last event, in the home account, marks the session as
+ * closed.
+ */
 export function sessionClosed(
   home: EventAccount,
   time: number,

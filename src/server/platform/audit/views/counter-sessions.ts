@@ -43,8 +43,8 @@ export class CounterSessions {
   }
 
   /**
-   * Closes the sessions of a front that was killed, then opens those that engines have begun in the meantime. MUST be
-   * called before any key is used.
+   * Closes the sessions of a front that was killed, then opens those that engines have begun in the meantime.
+   * MUST be called before any key is used.
    */
   async begin(left: readonly string[]): Promise<void> {
     for (const session of left) await this.#end(session);
@@ -65,7 +65,8 @@ export class CounterSessions {
 
   async #end(session: string): Promise<void> {
     const { journal, views, home, clock } = this.#parts;
-    // Answers that arrived before the engine ended count as uses. Their callers append events within this turn.
+    // Answers that arrived before the engine ended count as uses. Their callers append events within this
+    // turn.
     await turn();
     await journal.settled();
     const counters = await views.counters(session);

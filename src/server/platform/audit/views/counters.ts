@@ -1,4 +1,6 @@
-/** Derives from the journal which engine sessions are open, and the last number of each key material in them. */
+/**
+ * Derives from the journal which engine sessions are open, and the last number of each key material in them.
+ */
 import { MIB, memoize } from '../../../../base/lru-cache.ts';
 import type { Reducer } from '../follower/fold.ts';
 import { counterEventOf } from './counter-events.ts';
@@ -7,8 +9,8 @@ import { counterEventOf } from './counter-events.ts';
 const isEngineSession = memoize(MIB, (session) => /^[0-9a-f]{32}$/.test(session));
 
 /**
- * The names of the empty topic are the open sessions. Each has the node whose engine it is. A use opens its session
- * again, because the leader may have closed that of a node that was only frozen.
+ * The names of the empty topic are the open sessions. Each has the node whose engine it is. A use opens its
+ * session again, because the leader may have closed that of a node that was only frozen.
  */
 export const openSessions = (ownNode: string): Reducer<string> => ({
   name: 'sessions',
@@ -23,7 +25,9 @@ export const openSessions = (ownNode: string): Reducer<string> => ({
   merge: (earlier) => earlier,
 });
 
-/** The topic is a session, and the names are its key materials. The event that closes a counter removes it. */
+/**
+ * The topic is a session, and the names are its key materials. The event that closes a counter removes it.
+ */
 export const lastCounters: Reducer<readonly [keyArn: string, last: number]> = {
   name: 'counters',
   apply(_, facts, put) {

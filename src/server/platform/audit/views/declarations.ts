@@ -1,6 +1,6 @@
 /**
- * Lists the journal entries that record changes to declarations. The custody report compares the database with this
- * list, because a row can be deleted without a trace, but a journal entry cannot.
+ * Lists the journal entries that record changes to declarations. The custody report compares the database
+ * with this list, because a row can be deleted without a trace, but a journal entry cannot.
  */
 import type { Reducer } from '../follower/fold.ts';
 
@@ -13,7 +13,9 @@ export interface DeclarationsEntry {
   readonly time: number;
 }
 
-/** The names of the empty topic are the ids of the entries, and the empty name is a gap. Each has its time. */
+/**
+ * The names of the empty topic are the ids of the entries, and the empty name is a gap. Each has its time.
+ */
 export const declarationTimes: Reducer<number> = {
   name: 'declarations',
   apply(_, { id, type, name, time }, put) {

@@ -15,9 +15,15 @@ import type { Put, Reducer } from '../follower/fold.ts';
 import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 
 export type Delivery = {
-  /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
+  /**
+   * `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as
+   * below.
+   */
   readonly holder: string;
-  /** For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, `service` if one asked, or `volume`. */
+  /**
+   * For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, `service` if one
+   * asked, or `volume`.
+   */
   readonly of: string;
   /** Set for a long-term access key. */
   readonly accessKeyId?: string;
@@ -32,25 +38,36 @@ export type Delivery = {
   readonly sessionKeyCreated?: number;
 };
 
-/** The topic of credentials. The topics of plaintext are ARNs of keys and buckets; a proxy's ARN has its credentials. */
+/**
+ * The topic of credentials. The topics of plaintext are ARNs of keys and buckets; a proxy's ARN has its
+ * credentials.
+ */
 export const ISSUED = 'issued';
 /**
- * The topic of copies from a key, bucket or pool. Their `holder` names where they went, as the topic of its plaintext
- * does. Their `of` is `copy`, `IN_PLACE`, or for a pool the ARN of its key.
+ * The topic of copies from a key, bucket or pool. Their `holder` names where they went, as the topic of its
+ * plaintext does. Their `of` is `copy`, `IN_PLACE`, or for a pool the ARN of its key.
  */
 export const copiesTopic = (arn: string): string => `copies/${arn}`;
 /** An object was put under another key, and kept its name. */
 export const IN_PLACE = 'in-place';
-/** The topic of the materials that a bucket's objects were stored under. Their `holder` names the material. */
+/**
+ * The topic of the materials that a bucket's objects were stored under. Their `holder` names the material.
+ */
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
 /** Returns the topic of the volumes and snapshots that share blocks. It outlives each of them. */
 export const poolTopic = (pool: string): string => `pool:${pool}`;
 /** The topic of a key's uses through XKS proxies. Their `holder` is the proxy's ARN. */
 export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
-/** All federated users of an account are one holder, because their events in other accounts do not name the issuer. */
+/**
+ * All federated users of an account are one holder, because their events in other accounts do not name the
+ * issuer.
+ */
 export const federatedHolder = (account: string): string => `${account}/federated`;
 export const ANONYMOUS_HOLDER = 'anybody';
-/** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
+/**
+ * The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were
+ * read.
+ */
 export const UNKNOWN_HOLDER = 'unknown';
 
 /** Where an operation's event names what the caller received. */

@@ -1,6 +1,6 @@
 /**
- * Counts the outputs of each key from the journal: ciphertexts, and plaintexts and plaintext data keys by principal.
- * The counts outlive their key, as the data that it handed out does.
+ * Counts the outputs of each key from the journal: ciphertexts, and plaintexts and plaintext data keys by
+ * principal. The counts outlive their key, as the data that it handed out does.
  */
 
 import { parseBody } from '../../../../verify/log/entry.ts';
@@ -31,7 +31,10 @@ const kinds: Readonly<
   DeriveSharedSecret: { ciphertext: false, clear: 'plaintexts' },
 };
 
-/** The topic is the key's ARN. A name is `ciphertexts`, or `dataKeys` or `plaintexts` with a space and a principal. */
+/**
+ * The topic is the key's ARN. A name is `ciphertexts`, or `dataKeys` or `plaintexts` with a space and a
+ * principal.
+ */
 export const outputCounts: Reducer<number> = {
   name: 'outputs',
   apply(entry, facts, put) {
@@ -44,7 +47,10 @@ export const outputCounts: Reducer<number> = {
   merge: (earlier, later) => earlier + later,
 };
 
-/** Callers choose the names of their sessions, and could add a count with each. So a role's sessions share one. */
+/**
+ * Callers choose the names of their sessions, and could add a count with each. So a role's sessions share
+ * one.
+ */
 function countName(clear: string, principal: string): string {
   const isSession = principal.startsWith('arn:aws:sts:');
   return `${clear} ${isSession ? `${principal.slice(0, principal.lastIndexOf('/') + 1)}*` : principal}`;

@@ -1,5 +1,6 @@
 /**
- * Derives from the journal the last successful cryptographic use of each key (KMS API reference, "GetKeyLastUsage").
+ * Derives from the journal the last successful cryptographic use of each key (KMS API reference,
+ * "GetKeyLastUsage").
  */
 import type { KeyLastUsageTrackingOperation } from '../../../../base/aws/shapes/kms.ts';
 import type { Reducer } from '../follower/fold.ts';
@@ -30,7 +31,10 @@ const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
 ]);
 const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
 
-/** The topic is the key's ARN, and has one empty name. Every key that a call used counts, such as both of ReEncrypt. */
+/**
+ * The topic is the key's ARN, and has one empty name. Every key that a call used counts, such as both of
+ * ReEncrypt.
+ */
 export const keyUsage: Reducer<KeyUsage> = {
   name: 'usage',
   apply(_, facts, put) {

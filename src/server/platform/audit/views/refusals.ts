@@ -1,7 +1,8 @@
 /**
- * Finds refused requests by request id or event id, so that an account's administrators can look up the reason (STS
- * API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched, because a full
- * search would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
+ * Finds refused requests by request id or event id, so that an account's administrators can look up the
+ * reason (STS API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched,
+ * because a full search would be too expensive. The operator's `lockholm policy explain` searches the whole
+ * journal.
  */
 import type { Refusal } from '../../../../base/aws/call.ts';
 import { accountInArn } from '../../../../base/ids.ts';
@@ -39,9 +40,9 @@ export function searchRefusals(log: AccountLog): {
 }
 
 /**
- * Whether the reason for a refusal reveals nothing about another account. Callers must not learn whether another
- * account's key or role exists. A missing permission in the caller's own policies is safe to disclose, because those
- * are checked only after the resource policy has allowed the request.
+ * Whether the reason for a refusal reveals nothing about another account. Callers must not learn whether
+ * another account's key or role exists. A missing permission in the caller's own policies is safe to
+ * disclose, because those are checked only after the resource policy has allowed the request.
  */
 function mayKnow(account: string, { resource, missing }: Refusal): boolean {
   const owner = accountInArn(resource);

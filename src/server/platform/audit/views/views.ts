@@ -21,16 +21,25 @@ export interface LastUsage {
   readonly trackingStart: number;
 }
 
-/** Answers include every acknowledged event. Methods reject like `Follower.read`, because no guess would be safe. */
+/**
+ * Answers include every acknowledged event. Methods reject like `Follower.read`, because no guess would be
+ * safe.
+ */
 export interface Views {
   readonly lastUsage: (keyArn: string) => Promise<LastUsage>;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /** Returns the last request that an access key signed. */
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
-  /** Returns who was issued credentials, or who received plaintext. While a page is damaged, that is an unknown holder. */
+  /**
+   * Returns who was issued credentials, or who received plaintext. While a page is damaged, that is an
+   * unknown holder.
+   */
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
-  /** Returns when permissions may last have changed, in ms since the epoch. A start counts, because settings may differ. */
+  /**
+   * Returns when permissions may last have changed, in ms since the epoch. A start counts, because settings
+   * may differ.
+   */
   readonly permissionsChangedAt: () => Promise<number>;
   /** Returns the journal's changes of declarations, oldest first. */
   readonly declarations: () => Promise<readonly DeclarationsEntry[]>;

@@ -1,6 +1,6 @@
 /**
- * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller. Policies,
- * the expiry of sessions and presigned URLs, and payload hashes are still enforced.
+ * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller.
+ * Policies, the expiry of sessions and presigned URLs, and payload hashes are still enforced.
  */
 
 import type { Caller, Signature } from '../../../../base/aws/call.ts';
@@ -95,7 +95,10 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return this.#callerOf(accessKeyId, token);
   }
 
-  /** Returns the credential, session token and signature from the request's headers or query, without verifying them. */
+  /**
+   * Returns the credential, session token and signature from the request's headers or query, without
+   * verifying them.
+   */
   #claimed(
     head: HttpHead,
     policy: SigV4Policy,
@@ -121,7 +124,9 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     );
   }
 
-  /** Returns undefined for a token in another format, because clients set up for other emulators send `test`. */
+  /**
+   * Returns undefined for a token in another format, because clients set up for other emulators send `test`.
+   */
   async #sessionOf(accessKeyId: string, token: string): Promise<Caller | undefined> {
     const claims = decodeSession(token);
     if (claims?.accessKeyId !== accessKeyId) return undefined;
@@ -143,7 +148,10 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return callerOf(accessKeyId, key.value, user?.value);
   }
 
-  /** A twelve-digit id selects the root of that account. Any other id, such as `test`, selects the first account. */
+  /**
+   * A twelve-digit id selects the root of that account. Any other id, such as `test`, selects the first
+   * account.
+   */
   async #rootOf(accessKeyId: string): Promise<Caller> {
     const account = parseAccountId(accessKeyId) ?? FIRST_ACCOUNT;
     await this.#parts.ensureAccount(account);

@@ -1,17 +1,19 @@
 /**
- * A browser on the developer's machine can reach a loopback server, and `--dev` requires no secret, so cross-site
- * requests are refused. A site could also resolve its own name to 127.0.0.1 (DNS rebinding), so the Host header is
- * limited to names that no public site can have.
+ * A browser on the developer's machine can reach a loopback server, and `--dev` requires no secret, so
+ * cross-site requests are refused. A site could also resolve its own name to 127.0.0.1 (DNS rebinding), so
+ * the Host header is limited to names that no public site can have.
  */
 import { isIP } from 'node:net';
 import { accessDenied } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 
-/** RFC 6761 and RFC 6762, private networks, and the name by which clients of LocalStack reach this machine. */
+/**
+ * RFC 6761 and RFC 6762, private networks, and the name by which clients of LocalStack reach this machine.
+ */
 const LOCAL = /(?:^|\.)(?:localhost|local|internal|test|home\.arpa|localhost\.localstack\.cloud)$/;
 /**
- * Only AWS controls the DNS for these names, so they are safe as hosts. Customers serve pages there, so they are not
- * safe as origins.
+ * Only AWS controls the DNS for these names, so they are safe as hosts. Customers serve pages there, so they
+ * are not safe as origins.
  */
 const AWS = /\.amazonaws\.com$/;
 
@@ -23,7 +25,10 @@ const isAddress = (name: string): boolean => name.startsWith('[') || isIP(name) 
 const isLocalName = (name: string, domain: string | null): boolean =>
   !name.includes('.') || LOCAL.test(name) || (domain !== null && `.${name}`.endsWith(`.${domain}`));
 
-/** Any site can serve pages from its IP address, so only loopback addresses and the server's own (`host`) are local. */
+/**
+ * Any site can serve pages from its IP address, so only loopback addresses and the server's own (`host`) are
+ * local.
+ */
 function isLocalOrigin(origin: string, host: string, domain: string | null): boolean {
   const name = URL.parse(origin)?.hostname ?? '';
   if (isAddress(name)) return name.startsWith('127.') || name === '[::1]' || name === host;

@@ -1,7 +1,7 @@
 /**
  * Looks up and changes IAM entities. Names are case-insensitive, so the table `iam-name` indexes them as
- * `<account>/<kind>/<name in lower case>`. A deleted name keeps its row, with a null id, so that the row's version
- * never restarts.
+ * `<account>/<kind>/<name in lower case>`. A deleted name keeps its row, with a null id, so that the row's
+ * version never restarts.
  */
 
 import type { ServiceError } from '../../../../base/errors.ts';
@@ -100,7 +100,10 @@ export class Directory {
     return found;
   }
 
-  /** Yields the entities whose path begins with `path`, sorted by lower-case name, starting after the name `after`. */
+  /**
+   * Yields the entities whose path begins with `path`, sorted by lower-case name, starting after the name
+   * `after`.
+   */
   async *list<Kind extends EntityKind>(
     account: AccountId,
     kind: Kind,

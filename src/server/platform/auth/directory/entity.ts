@@ -1,7 +1,8 @@
 /**
- * IAM entities. The table `iam` has one row for each user, group, role, policy, instance profile and OIDC provider,
- * keyed by unique id. A row holds its inline policies and references to its attached ones. Authorising a user therefore
- * reads only the rows of the user, its groups and their policies, and never scans.
+ * IAM entities. The table `iam` has one row for each user, group, role, policy, instance profile and OIDC
+ * provider, keyed by unique id. A row holds its inline policies and references to its attached ones.
+ * Authorising a user therefore reads only the rows of the user, its groups and their policies, and never
+ * scans.
  */
 
 import { randomInt } from 'node:crypto';
@@ -54,7 +55,10 @@ export interface Role extends Holder {
   readonly maxSession: number;
   /** The ids of the instance profiles that contain the role. */
   readonly instanceProfiles: readonly string[];
-  /** Set for a service-linked role. The path does not prove that, because earlier versions let any role have it. */
+  /**
+   * Set for a service-linked role. The path does not prove that, because earlier versions let any role have
+   * it.
+   */
   readonly linkedService?: string;
 }
 

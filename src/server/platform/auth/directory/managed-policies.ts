@@ -1,6 +1,6 @@
 /**
- * Read-only copies of the most common AWS managed policies, as AWS publishes them. Their ARNs are accepted wherever a
- * policy ARN is.
+ * Read-only copies of the most common AWS managed policies, as AWS publishes them. Their ARNs are accepted
+ * wherever a policy ARN is.
  */
 import data from './aws-managed-policies.json' with { type: 'json' };
 

@@ -1,6 +1,6 @@
 /**
- * Rows refer to a customer managed policy by its unique id, and to an AWS managed policy by its ARN, which no tenant
- * can claim. Clients refer to both by ARN.
+ * Rows refer to a customer managed policy by its unique id, and to an AWS managed policy by its ARN, which no
+ * tenant can claim. Clients refer to both by ARN.
  */
 import { ServiceError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -23,7 +23,10 @@ export interface FoundPolicy {
   readonly stored: StoredEntity<'policy'> | undefined;
 }
 
-/** Looks up a policy. Throws ValidationError or InvalidInput for a malformed ARN, NoSuchEntity for an unknown one. */
+/**
+ * Looks up a policy. Throws ValidationError or InvalidInput for a malformed ARN, NoSuchEntity for an unknown
+ * one.
+ */
 export async function requirePolicy(
   directory: Directory,
   account: AccountId,
@@ -34,7 +37,9 @@ export async function requirePolicy(
   return found;
 }
 
-/** Like `requirePolicy`, with the message that AWS uses when a policy is attached to an identity or a session. */
+/**
+ * Like `requirePolicy`, with the message that AWS uses when a policy is attached to an identity or a session.
+ */
 export async function requireAttachablePolicy(
   directory: Directory,
   account: AccountId,
@@ -60,7 +65,8 @@ async function findPolicy(
 }
 
 /**
- * Resolves a stored reference. Returns undefined if the policy was deleted, which cannot happen while it is attached.
+ * Resolves a stored reference. Returns undefined if the policy was deleted, which cannot happen while it is
+ * attached.
  */
 export async function loadPolicy(directory: Directory, reference: string): Promise<FoundPolicy | undefined> {
   if (reference.startsWith(AWS_POLICY)) return awsPolicy(reference);

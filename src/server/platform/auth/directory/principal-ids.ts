@@ -1,6 +1,7 @@
 /**
- * Resource policies store users, roles and role sessions by unique id. An ARN is converted to the id when the policy is
- * saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide, "Principal").
+ * Resource policies store users, roles and role sessions by unique id. An ARN is converted to the id when the
+ * policy is saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide,
+ * "Principal").
  */
 import { isUniqueId, parseAccountId, rootArn } from '../../../../base/ids.ts';
 import { normalisePolicy } from '../../../../policy/normalise.ts';
@@ -10,7 +11,9 @@ import { malformedPolicy } from './errors.ts';
 
 type Replace = (name: string) => Promise<string>;
 
-/** Covers every ARN form that the policy engine accepts for a user or role, so that none is stored by name. */
+/**
+ * Covers every ARN form that the policy engine accepts for a user or role, so that none is stored by name.
+ */
 const ENTITY_ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(user|role|assumed-role)\/(.+)$/;
 
 const invalidPrincipal = (name: string) => malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
@@ -19,8 +22,8 @@ const sessionArn = ({ account, name }: Role, session: string): string =>
   `arn:aws:sts::${account}:assumed-role/${name}/${session}`;
 
 /**
- * Replaces user and role ARNs with unique ids, in a new policy whose syntax is valid. Throws MalformedPolicyDocument if
- * an ARN or id names one that does not exist, or a list of principals is empty.
+ * Replaces user and role ARNs with unique ids, in a new policy whose syntax is valid. Throws
+ * MalformedPolicyDocument if an ARN or id names one that does not exist, or a list of principals is empty.
  */
 export async function toPrincipalIds(directory: Directory, document: string): Promise<string> {
   refuseEmptyPrincipals(document);
@@ -52,7 +55,10 @@ function refuseEmptyPrincipals(document: string): void {
   }
 }
 
-/** Reverses `toPrincipalIds`, and normalises the policy. As on AWS, the id of a deleted user or role stays in place. */
+/**
+ * Reverses `toPrincipalIds`, and normalises the policy. As on AWS, the id of a deleted user or role stays in
+ * place.
+ */
 export const toPrincipalArns = (directory: Directory, document: string): Promise<string> =>
   replacePrincipals(JSON.stringify(normalisePolicy(JSON.parse(document))), async (name) => {
     const [id = '', session] = name.split(':');
@@ -65,7 +71,10 @@ export const toPrincipalArns = (directory: Directory, document: string): Promise
     return session === undefined ? entityArn('role', role.value) : sessionArn(role.value, session);
   });
 
-/** Returns the `Caller.principalId` for the ARN of a root, user, role or session, or undefined if it is not found. */
+/**
+ * Returns the `Caller.principalId` for the ARN of a root, user, role or session, or undefined if it is not
+ * found.
+ */
 export async function principalId(directory: Directory, arn: string): Promise<string | undefined> {
   const [, service, owner = '', kind, path = ''] =
     /^arn:aws:(iam|sts)::([0-9]{12}):(root|user|role|assumed-role|federated-user)(?:\/(.+))?$/.exec(arn) ??
@@ -106,7 +115,10 @@ interface Written {
 
 const statementsOf = ({ Statement }: Written) => [Statement].flat() as Record<string, unknown>[];
 
-/** Parses the policy, because JSON escapes could hide a name. If nothing is replaced, the original text is kept. */
+/**
+ * Parses the policy, because JSON escapes could hide a name. If nothing is replaced, the original text is
+ * kept.
+ */
 async function replacePrincipals(document: string, replace: Replace): Promise<string> {
   const policy = JSON.parse(document) as Written;
   let isChanged = false;

@@ -1,7 +1,7 @@
 /**
  * Parses the Authorization header of Signature Version 4: "AWS4-HMAC-SHA256 Credential=<access key
- * id>/<date>/<region>/<service>/aws4_request, SignedHeaders=<name;name>, Signature=<hex>". Error messages use AWS's
- * wording.
+ * id>/<date>/<region>/<service>/aws4_request, SignedHeaders=<name;name>, Signature=<hex>". Error messages use
+ * AWS's wording.
  */
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -42,7 +42,10 @@ const SIGNATURE_FIELD = 'Signature=';
 export const incomplete = (message: string): ServiceError =>
   new ServiceError('IncompleteSignatureException', message);
 
-/** Returns the header without its trailing signature, for use as a cache key, or undefined if it ends otherwise. */
+/**
+ * Returns the header without its trailing signature, for use as a cache key, or undefined if it ends
+ * otherwise.
+ */
 export function termsPrefix(header: string): string | undefined {
   const end = header.length - SIGNATURE_LENGTH;
   return header.startsWith(SIGNATURE_FIELD, end - SIGNATURE_FIELD.length) ? header.slice(0, end) : undefined;
@@ -54,8 +57,8 @@ export interface ParsedAuthorization {
 }
 
 /**
- * Parses the header, or throws IncompleteSignatureException. `dated` is whether the request has an X-Amz-Date or Date
- * header, because a missing date is reported together with missing fields.
+ * Parses the header, or throws IncompleteSignatureException. `dated` is whether the request has an X-Amz-Date
+ * or Date header, because a missing date is reported together with missing fields.
  */
 export function parseAuthorization(header: string, dated: boolean): ParsedAuthorization {
   const space = header.indexOf(' ');
@@ -93,7 +96,9 @@ function parseFields(header: string, text: string): ReadonlyMap<string, string> 
   return fields;
 }
 
-/** Refuses repeated names, whose values would be canonicalised many times before the client is authenticated. */
+/**
+ * Refuses repeated names, whose values would be canonicalised many times before the client is authenticated.
+ */
 function parseSignedHeaders(text: string): ReadonlySet<string> {
   const names = text.split(';');
   const distinct = new Set(names);
@@ -109,7 +114,9 @@ function absentFields(header: string, absent: readonly string[], dated: boolean)
   return `${messages.join('')}(Hashed with SHA-256 and encoded with Base64) Authorization=${digest(header)}`;
 }
 
-/** Errors contain a hash of the header, as on AWS, because a client may have put a secret into it by mistake. */
+/**
+ * Errors contain a hash of the header, as on AWS, because a client may have put a secret into it by mistake.
+ */
 const digest = (header: string): string => hash('sha256', header, 'base64');
 
 function parseCredential(text: string): Credential {

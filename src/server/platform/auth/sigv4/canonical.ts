@@ -1,12 +1,16 @@
 /**
- * The canonical request and the string to sign (AWS IAM user guide, "Create a signed AWS API request"). Headers and the
- * request target are latin1 strings, as Node provides them: one character per byte on the wire.
+ * The canonical request and the string to sign (AWS IAM user guide, "Create a signed AWS API request").
+ * Headers and the request target are latin1 strings, as Node provides them: one character per byte on the
+ * wire.
  */
 import { hash } from 'node:crypto';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { ALGORITHM, type SignatureTerms } from './authorization.ts';
 
-/** S3 encodes the decoded path. Other services normalise and encode the path as sent, so escapes are encoded twice. */
+/**
+ * S3 encodes the decoded path. Other services normalise and encode the path as sent, so escapes are encoded
+ * twice.
+ */
 export type PathStyle = 'normalised' | 'encoded-once';
 
 const ONLY_UNRESERVED = /^[A-Za-z0-9\-._~]*$/;
@@ -21,12 +25,14 @@ export function stringToSign(amzDate: string, scope: string, canonicalRequest: s
 }
 
 /**
- * Which runs of white space in a header value collapse to one space. The SDKs for JavaScript, Java and Python collapse
- * spaces and tabs; the SDK for Go collapses only spaces.
+ * Which runs of white space in a header value collapse to one space. The SDKs for JavaScript, Java and Python
+ * collapse spaces and tabs; the SDK for Go collapses only spaces.
  */
 export type Collapsed = 'spaces and tabs' | 'spaces';
 
-/** Returns the canonical request. Headers appear in the order of the client's SignedHeaders, without sorting. */
+/**
+ * Returns the canonical request. Headers appear in the order of the client's SignedHeaders, without sorting.
+ */
 export function canonicalRequest(
   head: HttpHead,
   terms: SignatureTerms,
@@ -54,8 +60,9 @@ const TAB = 0x09;
 const isBlank = (code: number): boolean => code === SPACE || code === TAB;
 
 /**
- * Trims spaces and tabs, the only white space in header values (RFC 9110, section 5.5). `String.trim` would also remove
- * U+00A0, the last byte of `à` in UTF-8, and a regular expression for trailing space takes quadratic time.
+ * Trims spaces and tabs, the only white space in header values (RFC 9110, section 5.5). `String.trim` would
+ * also remove U+00A0, the last byte of `à` in UTF-8, and a regular expression for trailing space takes
+ * quadratic time.
  */
 function trimmed(value: string, collapsed: Collapsed): string {
   let start = 0;
@@ -89,7 +96,9 @@ function withoutDotSegments(path: string): string {
   return `/${kept.join('/')}${slash}`;
 }
 
-/** Returns the parameters sorted by encoded name, then value. Each is decoded and then encoded exactly once. */
+/**
+ * Returns the parameters sorted by encoded name, then value. Each is decoded and then encoded exactly once.
+ */
 function canonicalQuery(query: string): string {
   const parameters = query.split('&').filter((parameter) => parameter !== '');
   const pairs = parameters.map((parameter) => {

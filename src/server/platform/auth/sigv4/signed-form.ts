@@ -1,4 +1,7 @@
-/** The signature of a form ("Browser-based uploads using POST"). It has the same fields as an Authorization header. */
+/**
+ * The signature of a form ("Browser-based uploads using POST"). It has the same fields as an Authorization
+ * header.
+ */
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import type { SignedForm } from '../authenticator.ts';
 import { incomplete, type ParsedAuthorization, parseAuthorization } from './authorization.ts';

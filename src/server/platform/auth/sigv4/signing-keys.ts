@@ -1,10 +1,10 @@
 /**
- * Caches the daily signing keys that an engine derives from access key secrets. A key enters the main cache only after
- * it has verified a signature, so unauthenticated clients cannot evict keys in use. It is dropped at the end of the
- * day, or when the access key's row changes.
+ * Caches the daily signing keys that an engine derives from access key secrets. A key enters the main cache
+ * only after it has verified a signature, so unauthenticated clients cannot evict keys in use. It is dropped
+ * at the end of the day, or when the access key's row changes.
  *
- * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is therefore
- * rate-limited for scopes that have not had a valid signature.
+ * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is
+ * therefore rate-limited for scopes that have not had a valid signature.
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
@@ -45,7 +45,9 @@ const accessKeys: CredentialKind<AccessKey> = {
   findSigner: findKeySigner,
 };
 
-/** A caller is also kept as a principal and as the text for events, and the claims of a session can be large. */
+/**
+ * A caller is also kept as a principal and as the text for events, and the claims of a session can be large.
+ */
 const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
 /** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
 const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
@@ -98,8 +100,8 @@ export class SigningKeys {
   }
 
   /**
-   * Returns the signing key, or undefined if no active access key has this id. Rejects with ThrottlingException if the
-   * access key exceeds the rate limit for new scopes.
+   * Returns the signing key, or undefined if no active access key has this id. Rejects with
+   * ThrottlingException if the access key exceeds the rate limit for new scopes.
    */
   async load(credential: Credential, now: number): Promise<SigningKey | undefined> {
     const { accessKeyId, text } = credential;
@@ -151,8 +153,8 @@ export class SigningKeys {
   }
 
   /**
-   * Derives a session's signing key from its token, which has these claims. Resolves with undefined if the token
-   * belongs to another access key, or if its role or user was deleted.
+   * Derives a session's signing key from its token, which has these claims. Resolves with undefined if the
+   * token belongs to another access key, or if its role or user was deleted.
    */
   async loadSession(
     credential: Credential,
@@ -174,7 +176,9 @@ export class SigningKeys {
     return { rowMac: '', key, ...signer };
   }
 
-  /** Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes. */
+  /**
+   * Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes.
+   */
   #mayDerive(credential: Credential, now: number): boolean {
     if (this.#scopes.get(scopeOf(credential)) !== undefined) return true;
     return this.#limiters.getOrCreate(credential.accessKeyId, () => new TokenBucket(NEW_SCOPES)).take(now);

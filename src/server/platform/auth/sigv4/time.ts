@@ -18,7 +18,10 @@ export interface SignatureTime {
 
 let last: SignatureTime = { text: '', ms: 0 };
 
-/** Returns the signing time, or undefined without a date header. Throws IncompleteSignatureException if malformed. */
+/**
+ * Returns the signing time, or undefined without a date header. Throws IncompleteSignatureException if
+ * malformed.
+ */
 export function signatureTime(head: HttpHead): SignatureTime | undefined {
   const sent = head.get('x-amz-date') ?? head.get('date');
   if (sent === undefined) return undefined;
@@ -44,7 +47,10 @@ function basic(ms: number): string {
   return Number.isNaN(ms) ? '' : `${new Date(ms).toISOString().slice(0, 19).replaceAll(/[-:]/g, '')}Z`;
 }
 
-/** Throws InvalidSignatureException if the signing time is more than 15 minutes from `now`, which limits replays. */
+/**
+ * Throws InvalidSignatureException if the signing time is more than 15 minutes from `now`, which limits
+ * replays.
+ */
 export function checkSkew(time: SignatureTime, now: number): void {
   if (now - time.ms > SKEW_MS) {
     throw skewed(`Signature expired: ${time.text} is now earlier than`, now - SKEW_MS, now, '-');

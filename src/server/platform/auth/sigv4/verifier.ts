@@ -354,7 +354,10 @@ function wrongScope(credential: Credential, served: boolean, service: string, ti
   return wrong.join('').trimEnd();
 }
 
-/** Returns the Authorization header. Throws ServiceError if it is missing or repeated, or the query is signed too. */
+/**
+ * Returns the Authorization header. Throws ServiceError if it is missing or repeated, or the query is signed
+ * too.
+ */
 export function authorizationHeader(head: HttpHead): string {
   const header = head.get('authorization');
   if (header === undefined || !header.startsWith('AWS4-')) {
@@ -370,8 +373,8 @@ export function authorizationHeader(head: HttpHead): string {
 }
 
 /**
- * Throws InvalidSignatureException if `x-amz-content-sha256` is present and differs from `payloadHash`. For a body that
- * was hashed, this also refuses UNSIGNED-PAYLOAD and STREAMING-...
+ * Throws InvalidSignatureException if `x-amz-content-sha256` is present and differs from `payloadHash`. For a
+ * body that was hashed, this also refuses UNSIGNED-PAYLOAD and STREAMING-...
  */
 export function checkPayloadHash(head: HttpHead, payloadHash: string): void {
   const declared = head.get('x-amz-content-sha256');

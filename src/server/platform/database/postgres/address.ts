@@ -21,8 +21,9 @@ export interface PostgresAddress {
 }
 
 /**
- * Parses `postgres://USER[:PASSWORD]@HOST[:PORT]/DATABASE[?PARAMETERS]`. Without `sslmode`, a server on another machine
- * must have a valid certificate for its name. Throws RangeError, whose message never repeats a part of the URL.
+ * Parses `postgres://USER[:PASSWORD]@HOST[:PORT]/DATABASE[?PARAMETERS]`. Without `sslmode`, a server on
+ * another machine must have a valid certificate for its name. Throws RangeError, whose message never repeats
+ * a part of the URL.
  */
 export function parsePostgresUrl(text: string): PostgresAddress {
   const url = URL.parse(text);

@@ -1,4 +1,7 @@
-/** Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next one. */
+/**
+ * Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next
+ * one.
+ */
 import { type CommitResult, expectedStates, type StoreChange, StoreError } from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
 

@@ -4,7 +4,10 @@ import { messageOf } from '../../../../base/errors.ts';
 import { StoreError } from '../contract.ts';
 import { type PostgresAddress, parsePostgresUrl } from './address.ts';
 
-/** Rejects with StoreError. `open` SHOULD import the driver lazily, so that a server on SQLite does not load it. */
+/**
+ * Rejects with StoreError. `open` SHOULD import the driver lazily, so that a server on SQLite does not load
+ * it.
+ */
 export async function connectToStore<T>(
   url: string,
   passwordFile: string | null,

@@ -23,7 +23,8 @@ export async function openCut(
   { query, rollback }: Transaction,
   head: { readonly position: string; readonly pruned: string; readonly schema: number },
 ): Promise<PostgresCut> {
-  // The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after a node's machine has vanished.
+  // The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after a node's machine has
+  // vanished.
   await query(KEEP_ALIVE);
   const cursors = new Set<string>();
   return {

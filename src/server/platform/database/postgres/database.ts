@@ -1,10 +1,11 @@
 /**
- * The pool of connections to PostgreSQL. Nothing may depend on session state, such as `SET`, `LISTEN` or session
- * locks, because PgBouncer gives each transaction another connection.
+ * The pool of connections to PostgreSQL. Nothing may depend on session state, such as `SET`, `LISTEN` or
+ * session locks, because PgBouncer gives each transaction another connection.
  *
- * Frequent statements are prepared, which saves parsing and planning them. A pooler that does not follow prepared
- * statements makes the database refuse one as unknown or as a duplicate, before it runs. The pool then sends it again
- * as text, and prepares no more. A name is derived from its text, so another client's statement of that name is the same.
+ * Frequent statements are prepared, which saves parsing and planning them. A pooler that does not follow
+ * prepared statements makes the database refuse one as unknown or as a duplicate, before it runs. The pool
+ * then sends it again as text, and prepares no more. A name is derived from its text, so another client's
+ * statement of that name is the same.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -23,14 +24,18 @@ export interface Prepared {
   readonly text: string;
 }
 
-/** Names a statement after the first function that it calls. Its plan MUST NOT depend on the size of a table. */
+/**
+ * Names a statement after the first function that it calls. Its plan MUST NOT depend on the size of a table.
+ */
 export const prepare = (text: string): Prepared => ({
   name: `${/lockholm\.\w{1,30}/.exec(text)} ${hash('sha256', text).slice(0, 16)}`,
   text,
 });
 
 export interface Queryable {
-  /** Returns the statement's rows, with `bigint` as a string and `bytea` as a Buffer. Rejects with StoreError. */
+  /**
+   * Returns the statement's rows, with `bigint` as a string and `bytea` as a Buffer. Rejects with StoreError.
+   */
   query<T>(sql: string, values?: readonly unknown[]): Promise<T[]>;
 }
 
@@ -85,13 +90,15 @@ export class Database implements Queryable {
     });
     // The pool reads its options for each new connection.
     for (const each of this.#trust) each.follow(() => Object.assign(this.#pool.options, { ssl: ssl() }));
-    // A broken connection fails its statement and leaves the pool. Without listeners it would also end the process.
+    // A broken connection fails its statement and leaves the pool. Without listeners it would also end the
+    // process.
     this.#pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
   }
 
   /**
-   * Runs one statement in a transaction of its own. If the connection fails, the statement is sent again until `waitMs`
-   * have passed, so it MUST be safe to run twice. If `values` is a function, it is called for each attempt.
+   * Runs one statement in a transaction of its own. If the connection fails, the statement is sent again
+   * until `waitMs` have passed, so it MUST be safe to run twice. If `values` is a function, it is called for
+   * each attempt.
    */
   query<T>(
     sql: string | Prepared,
@@ -112,8 +119,8 @@ export class Database implements Queryable {
   }
 
   /**
-   * Begins a transaction, which the caller MUST end. Its statements are not retried. A node can freeze between them, so
-   * do not take locks that calls need.
+   * Begins a transaction, which the caller MUST end. Its statements are not retried. A node can freeze
+   * between them, so do not take locks that calls need.
    */
   begin(mode: 'READ COMMITTED' | 'REPEATABLE READ READ ONLY' = 'READ COMMITTED'): Promise<Transaction> {
     return this.#retry(DATABASE_WAIT_MS, async (client, remainingMs) => {

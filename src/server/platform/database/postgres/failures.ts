@@ -6,8 +6,9 @@ import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.
 interface Rule {
   readonly code: StoreErrorCode;
   /**
-   * `transient`: the statement may succeed on another connection. `gated`: it may succeed once the node has checked that
-   * the database has lost nothing. `unprepared`: it may succeed as text. `fatal`: the node must stop.
+   * `transient`: the statement may succeed on another connection. `gated`: it may succeed once the node has
+   * checked that the database has lost nothing. `unprepared`: it may succeed as text. `fatal`: the node must
+   * stop.
    */
   readonly kind: 'transient' | 'gated' | 'unprepared' | 'refused' | 'fatal';
   readonly advice?: string;

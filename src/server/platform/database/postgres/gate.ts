@@ -1,10 +1,12 @@
 /**
- * The gate keeps all nodes away from a database that may have lost commits: docs/internals/formats/store-postgres.md, "The gate".
+ * The gate keeps all nodes away from a database that may have lost commits:
+ * docs/internals/formats/store-postgres.md, "The gate".
  *
- * After a failover, a node that has seen none of the lost commits would write on, and the lost ones could then never be
- * put back. So the head records the start of the database's server, and every statement fails while that differs. A
- * node then enters the gate: it locks the head, and opens the gate for its own transaction only. There it compares,
- * and may repair. The result is atomic, so a kill or a second failover leaves the gate closed and nothing changed.
+ * After a failover, a node that has seen none of the lost commits would write on, and the lost ones could
+ * then never be put back. So the head records the start of the database's server, and every statement fails
+ * while that differs. A node then enters the gate: it locks the head, and opens the gate for its own
+ * transaction only. There it compares, and may repair. The result is atomic, so a kill or a second failover
+ * leaves the gate closed and nothing changed.
  */
 import { type Row, StoreError, type TableName } from '../contract.ts';
 import type { PostgresAddress } from './address.ts';
@@ -23,13 +25,18 @@ export interface SeenCommit extends CommitMark {
   readonly accepted: number;
 }
 
-/** A time from which the journal may lack events. Gaps are counted from 1, and times are milliseconds since the epoch. */
+/**
+ * A time from which the journal may lack events. Gaps are counted from 1, and times are milliseconds since
+ * the epoch.
+ */
 export interface PendingGap {
   readonly number: number;
   readonly from: number;
   readonly to: number;
   readonly isRolledForward: boolean;
-  /** The hash of a point that the repository continues after, although the database lacks some of its events. */
+  /**
+   * The hash of a point that the repository continues after, although the database lacks some of its events.
+   */
   readonly leaves?: string | undefined;
 }
 
@@ -128,14 +135,20 @@ export class Gate {
     return `${id} ${String(accepted).padStart(10, '0')} ${position.padStart(18, '0')} ${mark}\n`;
   }
 
-  /** Whether the database lacks the commit in some node's `lastLine`; undefined if it is too old. Rejects with StoreError. */
+  /**
+   * Whether the database lacks the commit in some node's `lastLine`; undefined if it is too old. Rejects with
+   * StoreError.
+   */
   async lacks(line: string): Promise<boolean | undefined> {
     const [, id = '', accepted, position = '', mark = ''] = LINE.exec(line) ?? [];
     return lacksCommit(this.#database, this.#passed, { id, accepted: Number(accepted), position, mark });
   }
 }
 
-/** Runs `work` on one state of the database, without a lock. Resolves with undefined instead if the gate is closed. */
+/**
+ * Runs `work` on one state of the database, without a lock. Resolves with undefined instead if the gate is
+ * closed.
+ */
 export async function inspectIfOpen<T>(database: Database, work: (inside: InsideGate) => Promise<T>) {
   const { query, rollback } = await database.begin('REPEATABLE READ READ ONLY');
   await using _ = { [Symbol.asyncDispose]: rollback };

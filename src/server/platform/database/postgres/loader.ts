@@ -37,7 +37,9 @@ export const recordRestore = (database: Queryable, id: string) =>
     [id],
   );
 
-/** Copies all rows of a cut into an empty database, atomically. The change feed begins at the cut's position. */
+/**
+ * Copies all rows of a cut into an empty database, atomically. The change feed begins at the cut's position.
+ */
 export const loadRows = (database: Database, cut: StoreCut, restore: string): Promise<void> =>
   database.transaction(async (transaction) => {
     await transaction.query(LOCK_HEAD);

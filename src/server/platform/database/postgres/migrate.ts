@@ -1,4 +1,6 @@
-/** Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here. */
+/**
+ * Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { earlierFormMessage } from '../../../../base/earlier-form.ts';
@@ -23,7 +25,9 @@ export async function readSchema(database: Queryable): Promise<number> {
   return head?.schema ?? 0;
 }
 
-/** Like `readSchema`, but rejects with StoreError `earlier-schema` if no migration leads on from that number. */
+/**
+ * Like `readSchema`, but rejects with StoreError `earlier-schema` if no migration leads on from that number.
+ */
 async function readSupportedSchema(database: Database): Promise<number> {
   const schema = await readSchema(database);
   if (isEarlierSchema(schema))
@@ -31,7 +35,10 @@ async function readSupportedSchema(database: Database): Promise<number> {
   return schema;
 }
 
-/** Applies the pending migrations in one transaction. If several nodes call this at once, the others find it done. */
+/**
+ * Applies the pending migrations in one transaction. If several nodes call this at once, the others find it
+ * done.
+ */
 export function migrate(database: Database): Promise<void> {
   return database.transaction(async (transaction) => {
     await transaction.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
@@ -67,13 +74,18 @@ export async function upgrade(address: PostgresAddress): Promise<Readonly<Record
   }
 }
 
-/** Creates the schema in a new database. An existing one is never migrated here, because older nodes may be using it. */
+/**
+ * Creates the schema in a new database. An existing one is never migrated here, because older nodes may be
+ * using it.
+ */
 export async function ensureSchema(database: Database): Promise<void> {
   await requireSupportedServer(database);
   if ((await readSupportedSchema(database)) === 0) await migrate(database);
 }
 
-/** Whether no server has used the database. It changes nothing. Rejects with StoreError if no server could. */
+/**
+ * Whether no server has used the database. It changes nothing. Rejects with StoreError if no server could.
+ */
 export async function isNewDatabase(address: PostgresAddress): Promise<boolean> {
   const database = new Database(address);
   try {

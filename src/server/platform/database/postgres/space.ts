@@ -1,6 +1,7 @@
 /**
- * Measures the space in PostgreSQL. No SQL function reports free space. It is therefore estimated from the size that the
- * operator has declared, or read with `df` if the database's role may run programs on its machine.
+ * Measures the space in PostgreSQL. No SQL function reports free space. It is therefore estimated from the
+ * size that the operator has declared, or read with `df` if the database's role may run programs on its
+ * machine.
  */
 
 import type { FreeSpace } from '../../../../base/files/disk-space.ts';
@@ -12,7 +13,10 @@ const UNKNOWN: FreeSpace = { bytes: Infinity, files: Infinity, total: Infinity }
 
 const USED = 'SELECT pg_database_size(current_database())::float8 AS used';
 const DISK = 'SELECT * FROM lockholm.measure_disk()';
-/** PostgreSQL knows the unused part of a table only by reading it. Whatever exceeds twice the rows' size counts as unused. */
+/**
+ * PostgreSQL knows the unused part of a table only by reading it. Whatever exceeds twice the rows' size
+ * counts as unused.
+ */
 const REUSABLE = `SELECT greatest(0, pg_table_size('lockholm.stored_row') - 2 * coalesce(sum(row_bytes), 0)) AS bytes
   FROM lockholm.ledger`;
 
@@ -31,7 +35,10 @@ export class DatabaseSpace {
     this.#capacity = capacity;
   }
 
-  /** As of the last measurement, and the same object until the next. The numbers are infinite if the space is not known. */
+  /**
+   * As of the last measurement, and the same object until the next. The numbers are infinite if the space is
+   * not known.
+   */
   get free(): FreeSpace {
     const total = this.#capacity();
     if (total === 0) return this.#disk;

@@ -53,7 +53,10 @@ export interface PostgresOptions {
   readonly whileOlder?: () => Promise<void>;
 }
 
-/** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema`, `corrupt` or `unavailable`. */
+/**
+ * Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema`, `corrupt` or
+ * `unavailable`.
+ */
 export async function openPostgresStore(
   address: PostgresAddress,
   { keepChanges = KEEP_CHANGES, whileOlder }: PostgresOptions = {},
@@ -154,7 +157,9 @@ export class PostgresStore implements Store {
     );
   }
 
-  /** Like a commit, this also checks the schema, and that the database is the primary and has lost nothing. */
+  /**
+   * Like a commit, this also checks the schema, and that the database is the primary and has lost nothing.
+   */
   async position() {
     return this.gate.see(only(await this.database.query<Head>(HEAD, this.#expectedHead()))).position;
   }
@@ -198,7 +203,10 @@ export class PostgresStore implements Store {
     }
   }
 
-  /** A row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
+  /**
+   * A row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the
+   * head.
+   */
   async #readRows(refs: readonly RowRef[]): Promise<readonly (Row | undefined)[]> {
     const values = [...this.#expectedHead(), refs.map(({ table }) => table), refs.map(({ id }) => id)];
     const rows = await this.database.query<CommitMark & (Row | NoRow)>(READ_ROWS, values);
@@ -209,7 +217,9 @@ export class PostgresStore implements Store {
     });
   }
 
-  /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
+  /**
+   * If the answer is lost, the pool sends the statement again, and the database finds the group by its mark.
+   */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
     const mark = randomUUID();
     const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(COMMIT, () => [

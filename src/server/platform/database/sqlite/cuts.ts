@@ -1,4 +1,6 @@
-/** Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2). */
+/**
+ * Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2).
+ */
 
 import { DatabaseSync } from 'node:sqlite';
 import type { LedgerEntry, Row } from '../contract.ts';

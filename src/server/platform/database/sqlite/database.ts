@@ -1,4 +1,6 @@
-/** Opens a store's database. A damaged one, or one of a newer version, is refused before anything is written. */
+/**
+ * Opens a store's database. A damaged one, or one of a newer version, is refused before anything is written.
+ */
 import { statSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { StoreError } from '../contract.ts';
@@ -6,15 +8,16 @@ import { prepareFile } from './file.ts';
 import { checkSchema, migrate } from './migrate.ts';
 
 /**
- * Checking a store of this size takes half a second. Larger ones are not checked at start: damage is found when it is
- * read.
+ * Checking a store of this size takes half a second. Larger ones are not checked at start: damage is found
+ * when it is read.
  */
 const CHECKED_BYTES = 128 * 1024 * 1024;
 const BUSY_MS = 5000;
 
 const settings = [
   'journal_mode = WAL',
-  // An acknowledged commit survives a power cut (sqlite.org/pragma.html#pragma_synchronous). fullfsync is for macOS.
+  // An acknowledged commit survives a power cut (sqlite.org/pragma.html#pragma_synchronous). fullfsync is for
+  // macOS.
   'synchronous = FULL',
   'fullfsync = ON',
   'checkpoint_fullfsync = ON',
@@ -38,7 +41,10 @@ function checkWhole(db: DatabaseSync, path: string): void {
   );
 }
 
-/** Uses a read-only connection, because closing a writable one would checkpoint the WAL into a rejected database. */
+/**
+ * Uses a read-only connection, because closing a writable one would checkpoint the WAL into a rejected
+ * database.
+ */
 function checkReadOnly(path: string): void {
   const db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
   try {
@@ -49,7 +55,10 @@ function checkReadOnly(path: string): void {
   }
 }
 
-/** Opens a connection with the store's settings, and then runs `prepare` on it. If that throws, the connection is closed. */
+/**
+ * Opens a connection with the store's settings, and then runs `prepare` on it. If that throws, the connection
+ * is closed.
+ */
 export function connect(path: string, prepare?: (db: DatabaseSync) => void): DatabaseSync {
   const db = new DatabaseSync(path, { timeout: BUSY_MS, enableForeignKeyConstraints: false });
   try {

@@ -19,8 +19,8 @@ function vacuum(path: string): ErasureOutcome {
     return { message: `an erasure needs ${needed} free bytes`, errcode: SQLITE_FULL };
   // A vacuum passes each page once, so a large cache, which its copy gets too, would only take memory.
   db.exec('PRAGMA cache_size = -2048');
-  // SQLite copies the live rows to a temporary database, which gets a nameless file once it outgrows the cache.
-  // That file must be on the disk of the store, which is the only one that is meant to have its rows.
+  // SQLite copies the live rows to a temporary database, which gets a nameless file once it outgrows the
+  // cache. That file must be on the disk of the store, which is the only one that is meant to have its rows.
   const folder = dirname(resolve(path)).replaceAll("'", "''");
   db.exec(`PRAGMA temp_store_directory = '${folder}'; PRAGMA temp_store = FILE; VACUUM`);
   return { isBlocked: db.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.busy !== 0 };

@@ -1,10 +1,11 @@
 /**
  * Makes deleted bytes unrecoverable from the store's files. secure_delete alone does not: when SQLite moves a
  * cell to another page, the old place keeps a copy until it is used again. A vacuum rewrites every page, and
- * the truncating checkpoint takes the old ones out of the log (docs/internals/decisions/erasing-by-vacuum.md).
+ * the truncating checkpoint takes the old ones out of the log
+ * (docs/internals/decisions/erasing-by-vacuum.md).
  *
- * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the store's
- * worker keeps answering reads.
+ * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the
+ * store's worker keeps answering reads.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -19,8 +20,8 @@ export type ErasureOutcome =
   | { readonly message: string; readonly errcode: unknown };
 
 /**
- * Rewrites the database and empties its WAL. The caller MUST start no write and no cut until this settles. Rejects with
- * SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
+ * Rewrites the database and empties its WAL. The caller MUST start no write and no cut until this settles.
+ * Rejects with SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
  */
 export async function erase(path: string): Promise<'erased'> {
   const options = { workerData: path, execArgv: [], env: {}, name: 'erasure' };

@@ -35,7 +35,8 @@ const rules: ReadonlyMap<number, Rule> = new Map([
     8,
     { code: 'unavailable', fatal: true, advice: 'the store file can no longer be written; check the disk' },
   ],
-  // A failed sync may have dropped pages from the cache, so the file's content is unknown until it is reopened.
+  // A failed sync may have dropped pages from the cache, so the file's content is unknown until it is
+  // reopened.
   [10, { code: 'unavailable', fatal: true, advice: 'the disk failed; check it, then restart the server' }],
   [11, corrupt],
   [FULL, { code: 'full', fatal: false, advice: 'no space is left for the store; free some and try again' }],
@@ -49,7 +50,9 @@ const resultCode = (error: unknown): number | undefined =>
     ? error.errcode
     : undefined;
 
-/** Converts an error to a StoreError. The message has the result code and advice, but never a row's content. */
+/**
+ * Converts an error to a StoreError. The message has the result code and advice, but never a row's content.
+ */
 export function diagnose(error: unknown, path: string): Diagnosis {
   if (error instanceof StoreError) return { error, fatal: false };
   const code = resultCode(error);

@@ -32,7 +32,9 @@ function create(path: string): void {
   }
 }
 
-/** Checks the file, or creates it. A WAL without its database is refused, because SQLite would delete the WAL. */
+/**
+ * Checks the file, or creates it. A WAL without its database is refused, because SQLite would delete the WAL.
+ */
 export function prepareFile(path: string): void {
   const file = stat(path);
   const log = stat(`${path}-wal`);

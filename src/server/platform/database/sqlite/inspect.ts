@@ -34,8 +34,8 @@ export function readUnverifiedBatches(path: string) {
 }
 
 /**
- * Without a log beside the file, SQLite needs no locks, and would otherwise create a log (sqlite.org/uri.html). With one,
- * `readonly_shm` keeps it from rebuilding the log's index on the disk.
+ * Without a log beside the file, SQLite needs no locks, and would otherwise create a log
+ * (sqlite.org/uri.html). With one, `readonly_shm` keeps it from rebuilding the log's index on the disk.
  */
 export function openReadOnly(path: string, isLive: boolean): DatabaseSync {
   const location = pathToFileURL(path);

@@ -24,7 +24,8 @@ export function openStoreLoader(path: string) {
     /** Commits. The change feed begins at `position`. */
     finish(position: string): void {
       db.prepare("UPDATE meta SET value = ? WHERE name IN ('position', 'pruned')").run(BigInt(position));
-      // The vacuum erases rows that were loaded and then deleted. In memory it would need the size of the store.
+      // The vacuum erases rows that were loaded and then deleted. In memory it would need the size of the
+      // store.
       db.exec('COMMIT');
       db.prepare('VACUUM INTO ?').run(`${path}.new`);
       db.close();

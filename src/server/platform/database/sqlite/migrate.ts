@@ -11,7 +11,10 @@ const folder = join(programFolder, 'server/platform/database/sqlite/migrations')
 const APPLICATION_ID = 0x4c6b486d;
 /** The number of the first file, which creates the whole schema. */
 export const FIRST_SCHEMA = 9;
-/** The schema of version 0.3.0. A lower one is refused, so the files up to this one only run on a new database. */
+/**
+ * The schema of version 0.3.0. A lower one is refused, so the files up to this one only run on a new
+ * database.
+ */
 export const OLDEST_SCHEMA = 13;
 
 /** A new database has the number 0. */
@@ -40,7 +43,10 @@ const pragma = (db: DatabaseSync, name: string): number =>
 /** Returns the schema version, which is 0 for a new database. */
 export const schemaOf = (db: DatabaseSync): number => pragma(db, 'user_version');
 
-/** Throws StoreError `corrupt` for another program's database, and `earlier-schema` or `newer-schema` for another version's. */
+/**
+ * Throws StoreError `corrupt` for another program's database, and `earlier-schema` or `newer-schema` for
+ * another version's.
+ */
 export function checkSchema(db: DatabaseSync, path: string): void {
   const version = schemaOf(db);
   const newest = newestSchema();

@@ -33,7 +33,10 @@ export class Reads {
   #batch: StatementSync | undefined;
   #usage: StatementSync | undefined;
 
-  /** These queries work on every schema version. Those for batches and the ledger do not, so they are prepared on first use. */
+  /**
+   * These queries work on every schema version. Those for batches and the ledger do not, so they are prepared
+   * on first use.
+   */
   constructor(db: DatabaseSync) {
     this.#db = db;
     this.#get = db.prepare('SELECT id, version, content, mac FROM row WHERE tbl = ? AND id = ?');

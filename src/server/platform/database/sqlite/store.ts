@@ -21,8 +21,8 @@ export interface SqliteOptions {
 }
 
 /**
- * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the file's
- * owner or permissions are wrong, `unavailable`; then nothing was written.
+ * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the
+ * file's owner or permissions are wrong, `unavailable`; then nothing was written.
  */
 export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
   const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
@@ -138,7 +138,10 @@ export class SqliteStore implements Store {
   }
 }
 
-/** Copies views out of Node's shared buffer pool, because `postMessage` would clone the whole underlying buffer. */
+/**
+ * Copies views out of Node's shared buffer pool, because `postMessage` would clone the whole underlying
+ * buffer.
+ */
 function detached(change: StoreChange): StoreChange {
   const { event: _event, copies: _copies, batch, ...rows } = change;
   return {

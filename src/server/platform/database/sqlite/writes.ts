@@ -1,6 +1,6 @@
 /**
- * Group commit: all pending writes share one transaction and one sync. Conditions are checked before a change writes
- * anything, so a conflict does not affect the rest of the group.
+ * Group commit: all pending writes share one transaction and one sync. Conditions are checked before a change
+ * writes anything, so a conflict does not affect the rest of the group.
  */
 
 import type { DatabaseSync } from 'node:sqlite';
@@ -74,7 +74,8 @@ export class Writes {
       const first = group[0];
       if (first === undefined || group.length === 1 || diagnose(error, this.#path).fatal)
         return group.map(() => ({ error }));
-      // One write of the group failed (disk full, a repeated id of a batch). Run each alone, so that only that one fails.
+      // One write of the group failed (disk full, a repeated id of a batch). Run each alone, so that only
+      // that one fails.
       return group.flatMap((write) => this.apply([write]));
     }
   }

@@ -22,7 +22,9 @@ export const actionTable = defineTable<ApprovedAction>({
 
 export const REVIEW_DAYS = 30;
 
-/** Returns the approved actions, oldest first. With `account`, it returns only those that the account may see. */
+/**
+ * Returns the approved actions, oldest first. With `account`, it returns only those that the account may see.
+ */
 export async function listActions(rows: Rows, account?: AccountId): Promise<readonly ApprovedAction[]> {
   const found: ApprovedAction[] = [];
   for await (const { value } of scanAll(rows, actionTable, ''))

@@ -5,8 +5,8 @@ import { joinChanges } from '../../database/table.ts';
 import type { OperatorCall } from '../operator/operation.ts';
 
 /**
- * Gives the accounts a copy of the call's event, if the call succeeds. For `all`, it returns conditions that make a commit
- * conflict if an account was created meanwhile, and so would get no copy.
+ * Gives the accounts a copy of the call's event, if the call succeeds. For `all`, it returns conditions that
+ * make a commit conflict if an account was created meanwhile, and so would get no copy.
  */
 export async function copyEventTo(
   accounts: ApprovedAction['accounts'],

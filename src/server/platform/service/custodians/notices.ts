@@ -1,6 +1,6 @@
 /**
- * The records of legal orders that tenants and the custody report may read. No row exists before notice is given, so
- * readers of these tables need no filter to respect a delay.
+ * The records of legal orders that tenants and the custody report may read. No row exists before notice is
+ * given, so readers of these tables need no filter to respect a delay.
  */
 
 import { hash } from 'node:crypto';
@@ -52,7 +52,9 @@ export async function noticedOrders(rows: Rows, account: AccountId): Promise<rea
 
 export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'law'>;
 
-/** An order has a row for each item, resource and key of which it disclosed content: `<hash of name>/<order>`. */
+/**
+ * An order has a row for each item, resource and key of which it disclosed content: `<hash of name>/<order>`.
+ */
 export const disclosedTable = defineTable<Disclosed>({ name: 'order-disclosed', ...orderRecords });
 
 /** `name` is an ARN, `<ARN>/<item>`, or a result of `serviceKeyName` or `resourcesName`. */

@@ -1,4 +1,6 @@
-/** An init file is applied through ordinary API calls, which enter the request pipeline without a connection. */
+/**
+ * An init file is applied through ordinary API calls, which enter the request pipeline without a connection.
+ */
 
 import type { Caller } from '../../../../base/aws/call.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -40,7 +42,10 @@ export class InitCalls {
     return new InitCalls(this.#parts, this.account, region);
   }
 
-  /** Calls `<service>.<operation>`. `chosenId` replaces the random id of a new resource. Rejects with ServiceError. */
+  /**
+   * Calls `<service>.<operation>`. `chosenId` replaces the random id of a new resource. Rejects with
+   * ServiceError.
+   */
   async call<Output>(operation: string, input: Fields, chosenId?: string): Promise<Output> {
     const [service = '', name = ''] = operation.split('.');
     const bound = this.#parts.host.operation(service, name);

@@ -8,7 +8,10 @@ export interface ShownTag {
   readonly Value: string;
 }
 
-/** Whether two policies differ once normalised. `shown` is the text that a service returned, which IAM URL-encodes. */
+/**
+ * Whether two policies differ once normalised. `shown` is the text that a service returned, which IAM
+ * URL-encodes.
+ */
 export const isDifferentPolicy = (wanted: object, shown: string): boolean =>
   canonicalJson(normalisePolicy(wanted)) !==
   canonicalJson(normalisePolicy(JSON.parse(shown.startsWith('%') ? decodeURIComponent(shown) : shown)));

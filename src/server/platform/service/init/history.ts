@@ -1,4 +1,7 @@
-/** Records what init files did at earlier starts: empty rows of table `setting` (docs/internals/formats/store.md). */
+/**
+ * Records what init files did at earlier starts: empty rows of table `setting`
+ * (docs/internals/formats/store.md).
+ */
 
 import type { Rows } from '../../database/rows-contract.ts';
 import { settingTable } from '../../database/table.ts';

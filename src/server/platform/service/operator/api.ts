@@ -1,11 +1,12 @@
 /**
- * The types of the operator's API, as commands see it. Nothing here exists at run time, so a command is checked against
- * an operation's shapes without loading the operation or its service.
+ * The types of the operator's API, as commands see it. Nothing here exists at run time, so a command is
+ * checked against an operation's shapes without loading the operation or its service.
  */
 import type { OperatorOperation } from './operation.ts';
 
 /**
- * The input and output of each operation, by name. It is empty here: each subsystem adds those that it lists, with
+ * The input and output of each operation, by name. It is empty here: each subsystem adds those that it lists,
+ * with
  *
  *     declare module '.../platform/service/operator/api.ts' {
  *       interface OperatorApi extends ApiOf<typeof operatorOperations> {}
@@ -32,8 +33,9 @@ type MayBeUndefined<Input> = {
 };
 
 /**
- * The type of a parameter that takes an operation's input, and infers `Given` from the argument. The server ignores
- * unknown members, and TypeScript reports them only in a plain literal. This also finds them in a spread or a variable.
+ * The type of a parameter that takes an operation's input, and infers `Given` from the argument. The server
+ * ignores unknown members, and TypeScript reports them only in a plain literal. This also finds them in a
+ * spread or a variable.
  */
 export type ExactInput<Name extends OperatorName, Given> = Given &
   NoInfer<OperatorInput<Name> & WithoutUnknown<Given, OperatorInput<Name>>>;

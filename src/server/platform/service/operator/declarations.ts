@@ -1,8 +1,8 @@
 /**
- * Declares what each operation of the operator's socket reveals, and where it writes. An operation compiles only with a
- * row here. Its need for approval and for an entry in a tenant's log follows from that row, and
- * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause, including
- * through errors, counts and hashes.
+ * Declares what each operation of the operator's socket reveals, and where it writes. An operation compiles
+ * only with a row here. Its need for approval and for an entry in a tenant's log follows from that row, and
+ * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause,
+ * including through errors, counts and hashes.
  */
 import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 
@@ -51,7 +51,10 @@ export type Declaration =
       readonly action: CoveredAction;
     };
 
-/** Returns whose logs get a call. With `approved`, they are the accounts in the description of an approved call. */
+/**
+ * Returns whose logs get a call. With `approved`, they are the accounts in the description of an approved
+ * call.
+ */
 export function tenantLogOf({ writes, action }: Declaration): 'account' | 'all' | 'approved' | 'none' {
   if (writes === 'account' || writes === 'access') return 'account';
   if (writes === 'sessions') return 'all';

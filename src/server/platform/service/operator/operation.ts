@@ -12,7 +12,10 @@ import type { RowsChange } from '../../database/rows-contract.ts';
 import { type Declaration, type DeclaredName, declarations } from './declarations.ts';
 
 export interface OperatorCall extends Call<RowsChange> {
-  /** It is set if custodians approved the call. `commit` then also spends the request and journals its signatures. */
+  /**
+   * It is set if custodians approved the call. `commit` then also spends the request and journals its
+   * signatures.
+   */
   readonly approved?: ApprovedAction;
 }
 
@@ -22,22 +25,23 @@ export interface Description {
   /** The accounts whose logs get the action, its signatures and its review. */
   readonly accounts: readonly AccountId[] | 'all';
   /**
-   * Values that never recur, such as versions of rows, for whatever could change and then change back. A request is
-   * void once they change, so it does not revive when its sentences are true again.
+   * Values that never recur, such as versions of rows, for whatever could change and then change back. A
+   * request is void once they change, so it does not revive when its sentences are true again.
    */
   readonly boundTo: readonly number[];
 }
 
 /**
- * The part of an operation that needs approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
- * MUST call `commit`, with the rows of the action or of its job, before any effect that could happen twice.
+ * The part of an operation that needs approval on a server with custodians. Its input MUST have no blobs and
+ * no secrets. Its `run` MUST call `commit`, with the rows of the action or of its job, before any effect that
+ * could happen twice.
  */
 export interface Coverage<Input> {
   /** Returns true for input that needs no approval, such as a dry run. */
   isExempt?(input: Input): boolean;
   /**
-   * Describes the action for its approvers, or throws ServiceError if it cannot be done. It is called again before
-   * `run`, and the request is refused if the sentences have changed.
+   * Describes the action for its approvers, or throws ServiceError if it cannot be done. It is called again
+   * before `run`, and the request is refused if the sentences have changed.
    */
   describe(input: Input): MaybePromise<Description>;
   /** Set only for the action that repairs a log which witnesses can no longer cosign. */
@@ -75,8 +79,8 @@ type ApprovalOf<Declared, Input> = Declared extends { readonly action: CoveredAc
   : { readonly approval?: never };
 
 /**
- * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the shapes, so
- * using a member that is not sent on the wire is a compile error.
+ * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the
+ * shapes, so using a member that is not sent on the wire is a compile error.
  */
 export function operatorOperation<
   const Name extends DeclaredName,

@@ -1,4 +1,7 @@
-/** Journals the ends of the HSMs' audit logs, so that a tenant can detect a log that was rewritten or shortened later. */
+/**
+ * Journals the ends of the HSMs' audit logs, so that a tenant can detect a log that was rewritten or
+ * shortened later.
+ */
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { locationOf, putHsm, type StoredCluster } from '../cluster.ts';
@@ -14,8 +17,8 @@ const CHARGE_INTERVAL_MS = 5_000;
 const MAX_CHARGE = 2 ** 40;
 
 /**
- * Records one head for each HSM in ten minutes, and none while its log is unchanged. If the size of its files has
- * changed by a step, the head is recorded earlier, and the account is charged with it.
+ * Records one head for each HSM in ten minutes, and none while its log is unchanged. If the size of its files
+ * has changed by a step, the head is recorded earlier, and the account is charged with it.
  */
 export class AuditHeads {
   readonly #recorded = new Map<string, { readonly hash: string; readonly time: number }>();

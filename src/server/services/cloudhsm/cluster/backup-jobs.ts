@@ -24,9 +24,10 @@ import { eventOf } from './progress.ts';
 import { limitOf } from './run-request.ts';
 
 /**
- * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent between
- * machines. `leaving` is the HSM about to be erased, which may have changes that the others lack after a network
- * partition. Rejects if no file was written, or none from an active `leaving`, so that the job is retried.
+ * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent
+ * between machines. `leaving` is the HSM about to be erased, which may have changes that the others lack
+ * after a network partition. Rejects if no file was written, or none from an active `leaving`, so that the
+ * job is retried.
  */
 export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
@@ -72,8 +73,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
 }
 
 /**
- * Each machine copies its own file of the source. The row lists them all from its creation. Rejects if none did, so
- * that the job is retried.
+ * Each machine copies its own file of the source. The row lists them all from its creation. Rejects if none
+ * did, so that the job is retried.
  */
 async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
@@ -135,7 +136,10 @@ async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Prom
   await erase(assertDefined(condemned, 'backup'), now, parts);
 }
 
-/** A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased that. */
+/**
+ * A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased
+ * that.
+ */
 async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
   if (elsewhere === undefined)
@@ -171,7 +175,9 @@ async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Prom
   return left;
 }
 
-/** Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active. */
+/**
+ * Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active.
+ */
 export async function backUpDaily(timer: ClusterTimer, due: number, parts: CloudHsm): Promise<void> {
   const stored = await parts.clusters.get(timer, timer.clusterId);
   if (stored?.value.state !== 'ACTIVE' || stored.value.nextBackup !== due) return;
@@ -199,7 +205,10 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
   return last === undefined || now - last.created >= Math.floor(chargedBytesOf(last) / MIB) * DAY_MS;
 }
 
-/** A tenant's machine can be slow on purpose, so after this time the job gives up its slot, and a new one continues. */
+/**
+ * A tenant's machine can be slow on purpose, so after this time the job gives up its slot, and a new one
+ * continues.
+ */
 const EXPIRY_TURN_MS = 60_000;
 
 /** Deletes backups older than the cluster's retention. The newest one is always kept. */

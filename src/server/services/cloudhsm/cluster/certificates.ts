@@ -1,4 +1,7 @@
-/** The certificates that a cluster has now. The server cannot change them: it follows what the HSMs have signed. */
+/**
+ * The certificates that a cluster has now. The server cannot change them: it follows what the HSMs have
+ * signed.
+ */
 import {
   type Certification,
   checkIssuer,
@@ -38,9 +41,9 @@ export function expiryOfCluster({ initialization }: ClusterRecord): number {
 export const hasExpired = (cluster: ClusterRecord): boolean => expiryOfCluster(cluster) < Date.now();
 
 /**
- * Returns the row's new `initialization` if all `active` HSMs have other certificates than the row: after a renewal, or
- * after a restore from before one. A report counts only if the pinned cluster key has signed it, because a host could
- * otherwise name a CA of its own.
+ * Returns the row's new `initialization` if all `active` HSMs have other certificates than the row: after a
+ * renewal, or after a restore from before one. A report counts only if the pinned cluster key has signed it,
+ * because a host could otherwise name a CA of its own.
  */
 export function followRenewal(
   cluster: ClusterRecord,

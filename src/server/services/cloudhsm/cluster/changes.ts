@@ -3,8 +3,8 @@ import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { HsmRecord } from '../cluster.ts';
 
 /**
- * Returns the number of changes by HSM id. For an HSM that is not active, it uses the host's last report. If `isStrict`,
- * it rejects rather than return a number that may be too low.
+ * Returns the number of changes by HSM id. For an HSM that is not active, it uses the host's last report. If
+ * `isStrict`, it rejects rather than return a number that may be too low.
  */
 export async function changesOf(
   hsms: readonly HsmRecord[],

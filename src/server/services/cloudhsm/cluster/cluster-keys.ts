@@ -1,4 +1,7 @@
-/** The server learns a cluster's key through the hosts, not from the addresses at which HSMs can be impersonated. */
+/**
+ * The server learns a cluster's key through the hosts, not from the addresses at which HSMs can be
+ * impersonated.
+ */
 import {
   checkIssuer,
   parseCertificate,
@@ -9,7 +12,10 @@ import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { HsmStatus } from '../../../../keys/hsm-host/messages.ts';
 import type { ClusterRecord } from '../cluster.ts';
 
-/** Returns the keys in an HSM's certificates, newest first. None if they are of another family, or lack the activation's key. */
+/**
+ * Returns the keys in an HSM's certificates, newest first. None if they are of another family, or lack the
+ * activation's key.
+ */
 export function reportedKeys(
   { initialization }: ClusterRecord,
   { certificate }: HsmStatus,
@@ -26,8 +32,9 @@ export function reportedKeys(
 }
 
 /**
- * Whether the pin may move to these keys: only a successor of the pinned key replaces it. All `active` HSMs must have
- * it, because a concurrent change on another member can undo a replacement, and the pin could not follow that.
+ * Whether the pin may move to these keys: only a successor of the pinned key replaces it. All `active` HSMs
+ * must have it, because a concurrent change on another member can undo a replacement, and the pin could not
+ * follow that.
  */
 export function isSuccession(
   cluster: ClusterRecord,

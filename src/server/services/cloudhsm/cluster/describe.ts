@@ -1,4 +1,6 @@
-/** Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report. */
+/**
+ * Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report.
+ */
 import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
@@ -33,7 +35,10 @@ export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster
   };
 }
 
-/** Returns the API's `Hsm`. An ACTIVE one that has a problem is shown as DEGRADED, with advice in StateMessage. */
+/**
+ * Returns the API's `Hsm`. An ACTIVE one that has a problem is shown as DEGRADED, with advice in
+ * StateMessage.
+ */
 export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): Hsm {
   return {
     HsmId: hsm.id,
@@ -47,7 +52,10 @@ export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHos
   };
 }
 
-/** Returns the cluster's tags, with the mode tag set to the current mode, which an administrator may have changed. */
+/**
+ * Returns the cluster's tags, with the mode tag set to the current mode, which an administrator may have
+ * changed.
+ */
 export const tagsOf = ({ tags, start, device }: ClusterRecord) => [
   ...tags.map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
   // A cluster that was restored from a backup has a device without having been given the tag.

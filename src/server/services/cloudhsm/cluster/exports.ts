@@ -46,12 +46,13 @@ interface Reading {
 }
 
 /**
- * Records the cluster's exports, which any one active HSM can report in full. Returns false if some may be missing: no
- * HSM could report them, or a limit ended the reading. Rejects with StoreError `conflict` if another caller records them
- * concurrently.
+ * Records the cluster's exports, which any one active HSM can report in full. Returns false if some may be
+ * missing: no HSM could report them, or a limit ended the reading. Rejects with StoreError `conflict` if
+ * another caller records them concurrently.
  *
- * A tenant's machine is asked for no page after `deadline`, on the clock of `performance.now()`. A caller for which other
- * accounts wait MUST set it. The reconciler does not, so that even the longest list is recorded in the end.
+ * A tenant's machine is asked for no page after `deadline`, on the clock of `performance.now()`. A caller for
+ * which other accounts wait MUST set it. The reconciler does not, so that even the longest list is recorded
+ * in the end.
  */
 export async function recordExports(
   cluster: ClusterRecord,
@@ -77,7 +78,10 @@ export async function recordExports(
   }
 }
 
-/** Like `recordExports`, with a deadline. It retries after a conflict, because the reconciler may record the same exports. */
+/**
+ * Like `recordExports`, with a deadline. It retries after a conflict, because the reconciler may record the
+ * same exports.
+ */
 export async function recordExportsForReport(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
   const deadline = performance.now() + REPORT_READING_MS;
   try {
@@ -116,7 +120,10 @@ async function tryRecordFrom(reading: Reading, parts: CloudHsm): Promise<boolean
   }
 }
 
-/** `readPage` returns the last id of its page, or undefined if that is empty. Rejects with QuotaError at a limit. */
+/**
+ * `readPage` returns the last id of its page, or undefined if that is empty. Rejects with QuotaError at a
+ * limit.
+ */
 async function readPages(
   { hsmId, isOnTenantMachine, deadline }: Reading,
   readPage: (after: string) => Promise<string | undefined>,
@@ -129,14 +136,18 @@ async function readPages(
   }
 }
 
-/** A tenant's machine can invent records without end, so the account's limit and the disk's reserve apply to them. */
+/**
+ * A tenant's machine can invent records without end, so the account's limit and the disk's reserve apply to
+ * them.
+ */
 async function commitPage(
   { cluster, hsmId, isOnTenantMachine }: Reading,
   name: ClusterEventName,
   inserts: readonly RowsChange[],
   { events }: CloudHsm,
 ): Promise<void> {
-  // Copies of a key have one lineage, and two keys can be wrapped into the same bytes. The first record stays.
+  // Copies of a key have one lineage, and two keys can be wrapped into the same bytes. The first record
+  // stays.
   const all = inserts.flatMap((each) => each.put ?? []);
   const put = [...Map.groupBy(all, ({ id }) => id).values()].flatMap((same) => same.slice(0, 1));
   if (put.length === 0) return;
@@ -176,8 +187,8 @@ async function requireOwnFamily(
 }
 
 /**
- * The HSM removed this receipt after the server had recorded it. If the record is missing, the server was restored to
- * an earlier time, and no longer knows every export of the cluster.
+ * The HSM removed this receipt after the server had recorded it. If the record is missing, the server was
+ * restored to an earlier time, and no longer knows every export of the cluster.
  */
 async function checkRemoved(
   id: string,
@@ -189,7 +200,10 @@ async function checkRemoved(
     await mark(cluster, 'unheard', parts, hsmId);
 }
 
-/** Lets the HSM free the quota of these receipts. If it cannot do so now, the next reading acknowledges them again. */
+/**
+ * Lets the HSM free the quota of these receipts. If it cannot do so now, the next reading acknowledges them
+ * again.
+ */
 async function acknowledge(hsmId: string, ids: readonly string[], { host }: CloudHsm): Promise<void> {
   try {
     await host.call('exportsRecorded', { hsmId, ids });
@@ -259,9 +273,10 @@ function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array)
 }
 
 /**
- * Records exports before an HSM is removed. If no other HSM could report them later, it also stores the outcome: on
- * failure `unheard` on the cluster, permanently; on success `heard` on the HSM, so that a retried removal does not
- * count as a failure. Rejects with HsmError `unavailable` if the host has not reported on the HSM yet.
+ * Records exports before an HSM is removed. If no other HSM could report them later, it also stores the
+ * outcome: on failure `unheard` on the cluster, permanently; on success `heard` on the HSM, so that a retried
+ * removal does not count as a failure. Rejects with HsmError `unavailable` if the host has not reported on
+ * the HSM yet.
  */
 export async function recordLastExports(
   stored: StoredCluster,

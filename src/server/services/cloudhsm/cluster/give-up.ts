@@ -1,9 +1,10 @@
 /**
  * Gives up HSMs whose machine will never answer (docs/internals/decisions/lost-hsms.md).
  *
- * Deleting an HSM waits for its last backup, its export receipts and its erasure, and disconnecting a key store waits
- * until every HSM has discarded a password. Giving up ends all of these waits at once, because the HSM leaves the
- * cluster's row in one commit. It moves to `lost`, where the custody report keeps counting it as a holder of the keys.
+ * Deleting an HSM waits for its last backup, its export receipts and its erasure, and disconnecting a key
+ * store waits until every HSM has discarded a password. Giving up ends all of these waits at once, because
+ * the HSM leaves the cluster's row in one commit. It moves to `lost`, where the custody report keeps counting
+ * it as a holder of the keys.
  */
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -11,7 +12,10 @@ import type { CloudHsm } from '../cloudhsm.ts';
 import { type HsmRecord, hsmsByAddress, replaceCluster, type StoredCluster } from '../cluster.ts';
 import { withoutHsm } from './jobs.ts';
 
-/** Returns the change that gives up these HSMs of the cluster, which may include lost ones that await their erasure. */
+/**
+ * Returns the change that gives up these HSMs of the cluster, which may include lost ones that await their
+ * erasure.
+ */
 export function giveUpHsms(
   stored: StoredCluster,
   isChosen: (hsm: HsmRecord) => boolean,
@@ -27,7 +31,8 @@ export function giveUpHsms(
   // It may have exported a key after its last report, and after it lost contact with the other members.
   const unheard = state === 'ACTIVE' && leaving.some(({ heard }) => !heard) && { unheard: true };
   const change = replaceCluster(stored, { ...left, lost, ...unheard });
-  // The job that deletes an HSM would have finished its last backup. Another HSM now makes it, or it is cancelled.
+  // The job that deletes an HSM would have finished its last backup. Another HSM now makes it, or it is
+  // cancelled.
   const backups = leaving.flatMap(({ lastBackup }) => lastBackup ?? []);
   return joinChanges(
     hsmsByAddress.deleteWith(change, ...leaving.map(({ address }) => address)),

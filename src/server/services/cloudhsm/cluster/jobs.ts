@@ -1,4 +1,7 @@
-/** The jobs of clusters and HSMs. Each reads its row again, and does nothing if the work was done or cancelled. */
+/**
+ * The jobs of clusters and HSMs. Each reads its row again, and does nothing if the work was done or
+ * cancelled.
+ */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -27,7 +30,9 @@ export async function finishCreation(timer: ClusterTimer, parts: CloudHsm): Prom
   await parts.events.commit(putCluster(stored, { state }), eventOf(stored.value, 'CreateCluster'));
 }
 
-/** Sends the certificates to the HSM, and marks the cluster INITIALIZED only after the HSM has stored them. */
+/**
+ * Sends the certificates to the HSM, and marks the cluster INITIALIZED only after the HSM has stored them.
+ */
 export async function finishInitialization(timer: ClusterTimer, parts: CloudHsm): Promise<void> {
   const stored = await parts.clusters.get(timer, timer.clusterId);
   if (stored?.value.state !== 'INITIALIZE_IN_PROGRESS') return;
@@ -41,7 +46,10 @@ export async function finishInitialization(timer: ClusterTimer, parts: CloudHsm)
   parts.reconcile(stored.id);
 }
 
-/** Returns false if the HSM refuses certificates that the server accepted. The cluster then stays uninitialized. */
+/**
+ * Returns false if the HSM refuses certificates that the server accepted. The cluster then stays
+ * uninitialized.
+ */
 async function initialize(cluster: ClusterRecord, hsm: HsmRecord, { host }: CloudHsm): Promise<boolean> {
   requireReachable(cluster, hsm, host);
   const hsmId = hsm.id;
@@ -69,8 +77,8 @@ export async function finishDeletion(timer: ClusterTimer, now: number, parts: Cl
 }
 
 /**
- * Takes a final backup if one was requested, records exports, then erases the HSM and frees its address. If its machine
- * cannot be reached and another HSM serves, it is recorded as lost instead of erased.
+ * Takes a final backup if one was requested, records exports, then erases the HSM and frees its address. If
+ * its machine cannot be reached and another HSM serves, it is recorded as lost instead of erased.
  */
 export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void> {
   const found = await findDeleted(timer, parts);
@@ -119,7 +127,10 @@ async function findDeleted(timer: HsmTimer, parts: CloudHsm): Promise<FoundHsm |
   return stored === undefined || hsm?.state !== 'DELETE_IN_PROGRESS' ? undefined : { stored, hsm };
 }
 
-/** A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized again. */
+/**
+ * A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized
+ * again.
+ */
 export function withoutHsm(
   cluster: ClusterRecord,
   hsm: HsmRecord,

@@ -29,9 +29,9 @@ export interface Progress {
 }
 
 /**
- * Returns the next update with its journal event, or undefined if the row is up to date. If `isRationed`, it returns only
- * updates without which the row would look safer than the cluster is. An HSM cannot repeat those, because the updates
- * that undo them wait.
+ * Returns the next update with its journal event, or undefined if the row is up to date. If `isRationed`, it
+ * returns only updates without which the row would look safer than the cluster is. An HSM cannot repeat
+ * those, because the updates that undo them wait.
  */
 export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = false): Progress | undefined {
   const { value: cluster } = stored;

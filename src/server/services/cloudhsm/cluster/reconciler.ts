@@ -1,6 +1,6 @@
 /**
- * Keeps HSMs and database in sync. Every node follows the status of the HSMs in the rows. The leader also asks the hosts
- * to run them, and updates the rows from their status.
+ * Keeps HSMs and database in sync. Every node follows the status of the HSMs in the rows. The leader also
+ * asks the hosts to run them, and updates the rows from their status.
  */
 
 import type { Log } from '../../../../base/log.ts';
@@ -26,17 +26,26 @@ import { tamperingOf } from './tampering.ts';
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
-/** A tenant's machine can change its reports without end. This bounds the commits and the log entries that follow. */
+/**
+ * A tenant's machine can change its reports without end. This bounds the commits and the log entries that
+ * follow.
+ */
 const RATION = { burst: 200, perSecond: 1 / 60 };
-/** These begin the names of tasks about many clusters, and an account may follow. The others are named by the id of their cluster's row. */
+/**
+ * These begin the names of tasks about many clusters, and an account may follow. The others are named by the
+ * id of their cluster's row.
+ */
 const ALL_CLUSTERS = 'all clusters';
 const LEFT_BACKUPS = 'left backups';
-/** The id of a cluster's row follows. It is a task of its own, because a tenant's machine can make it last for hours. */
+/**
+ * The id of a cluster's row follows. It is a task of its own, because a tenant's machine can make it last for
+ * hours.
+ */
 const EXPORTS = 'exports of ';
 
 /**
- * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its own. A failed
- * pass is retried after a second.
+ * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its
+ * own. A failed pass is retried after a second.
  */
 export class Reconciler {
   readonly #parts: CloudHsm;
@@ -88,7 +97,8 @@ export class Reconciler {
     this.#term = term;
     this.#parts.host.lead(term);
     this.#beginAgain();
-    // Passes that are under way are not awaited: a host may be slow, and their commits and requests are fenced.
+    // Passes that are under way are not awaited: a host may be slow, and their commits and requests are
+    // fenced.
     return () => {
       this.#term = undefined;
       this.#parts.host.lead(undefined);
@@ -152,7 +162,10 @@ export class Reconciler {
       if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
   }
 
-  /** Each account gets a task of its own, so that a tenant's slow machine does not delay the erasure for others. */
+  /**
+   * Each account gets a task of its own, so that a tenant's slow machine does not delay the erasure for
+   * others.
+   */
   async #findLeftBackups(): Promise<void> {
     for await (const { value } of this.#parts.backups.everywhere())
       if (value.state === 'DELETED' && remoteCopiesOf(value).length > 0)
@@ -206,7 +219,10 @@ export class Reconciler {
     if (isUpdated || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
   }
 
-  /** Returns whether it has committed an update. One that has to wait follows a later report: hosts send one every ten seconds. */
+  /**
+   * Returns whether it has committed an update. One that has to wait follows a later report: hosts send one
+   * every ten seconds.
+   */
   async #updateRow(stored: StoredCluster): Promise<boolean> {
     const { value: cluster } = stored;
     const hasTenantMachine = cluster.hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine));

@@ -1,9 +1,10 @@
 /**
  * Asks HSMs for their state and exports before a custody report.
  *
- * The operator's report covers all accounts, and the questions of tenants share a few slots. So a report waits only
- * briefly for a tenant's machine, and then notes that exports may be missing. The reading continues in the background.
- * Later reports do not wait for that cluster at all, until one of its readings has ended in time.
+ * The operator's report covers all accounts, and the questions of tenants share a few slots. So a report
+ * waits only briefly for a tenant's machine, and then notes that exports may be missing. The reading
+ * continues in the background. Later reports do not wait for that cluster at all, until one of its readings
+ * has ended in time.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * Replaces the HSMs of a cluster that lost all files: the first new one is restored from a backup, and the others
- * join it.
+ * Replaces the HSMs of a cluster that lost all files: the first new one is restored from a backup, and the
+ * others join it.
  */
 
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -40,7 +40,9 @@ export function restoreHsms(
   );
 }
 
-/** The replacement gets a new id. Use counts are keyed by HSM id and boot number, and its counts restart at 1. */
+/**
+ * The replacement gets a new id. Use counts are keyed by HSM id and boot number, and its counts restart at 1.
+ */
 function newHsmFor({ zone, address }: HsmRecord, created: number): HsmRecord {
   const id = newId('hsm');
   const eniId = networkId('eni', id);

@@ -72,8 +72,8 @@ export function runRequest(
 }
 
 /**
- * Returns the members that HSMs still report, but the cluster no longer has. The row is read after the reports and past
- * the cache, because a new member that was removed by mistake would miss keys unnoticed.
+ * Returns the members that HSMs still report, but the cluster no longer has. The row is read after the
+ * reports and past the cache, because a new member that was removed by mistake would miss keys unnoticed.
  */
 export async function removedMembers(
   stored: StoredCluster,

@@ -2,7 +2,9 @@ import { type Tampering, tamperingIn } from '../../../../keys/hsm/protocol/tampe
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { HsmRecord } from '../cluster.ts';
 
-/** A halted HSM forgets the reason when it restarts, so its row keeps it until the HSM has verified its files. */
+/**
+ * A halted HSM forgets the reason when it restarts, so its row keeps it until the HSM has verified its files.
+ */
 export function tamperingOf({ id, tampering }: HsmRecord, host: HsmHosts): Tampering | null {
   const state = host.state(id);
   if (state === 'active' || state === 'initialized' || state === 'uninitialized') return null;

@@ -1,4 +1,7 @@
-/** An image is a backup of a cluster that is in the server's repository, and has no row until a restore uses it. */
+/**
+ * An image is a backup of a cluster that is in the server's repository, and has no row until a restore uses
+ * it.
+ */
 import type { BackupTargetKind } from '../../../../keys/hsm-host/backup-target.ts';
 import type { BackupContent } from '../backup.ts';
 
@@ -40,8 +43,8 @@ export interface ImageRepository {
   /** Whether it would be lost with the disk of the server's data. */
   readonly isOnDataDisk: boolean;
   /**
-   * Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be read. Parties
-   * take turns, and one with too many open reads gets ThrottlingException.
+   * Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be
+   * read. Parties take turns, and one with too many open reads gets ThrottlingException.
    */
   read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
   /** Starts a point soon, if this node writes the repository. */

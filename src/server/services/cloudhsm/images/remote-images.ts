@@ -1,14 +1,16 @@
 /**
  * Fetches the images of clusters on other machines, and makes a new key wait for one.
  *
- * Every change on the server waits for a point of the repository, so a point must never wait for a machine that a
- * tenant controls. The leader therefore fetches each image in the background as soon as a host reports a change, and the
- * next point takes whatever has arrived. Only CreateKey in that cluster waits: the HSMs generate the key, the call asks
- * them for their number of changes, and it commits the key's row once a point has an image with that many. If none
- * comes, the key never existed, and the job for orphans removes it from the HSMs.
+ * Every change on the server waits for a point of the repository, so a point must never wait for a machine
+ * that a tenant controls. The leader therefore fetches each image in the background as soon as a host reports
+ * a change, and the next point takes whatever has arrived. Only CreateKey in that cluster waits: the HSMs
+ * generate the key, the call asks them for their number of changes, and it commits the key's row once a point
+ * has an image with that many. If none comes, the key never existed, and the job for orphans removes it from
+ * the HSMs.
  *
- * An HSM counts a change before the other members have it, so an image from another member can be credited with a key
- * that is still on its way. The number of keys shows that: the leader then fetches again, and CreateKey waits for it.
+ * An HSM counts a change before the other members have it, so an image from another member can be credited
+ * with a key that is still on its way. The number of keys shows that: the leader then fetches again, and
+ * CreateKey waits for it.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -99,8 +101,9 @@ export class RemoteImages {
   }
 
   /**
-   * Resolves when the repository has all that the cluster's HSMs have now, or at once if they send no images. Rejects
-   * with KMSInternalException if that takes too long, unless the operator accepts keys without a backup.
+   * Resolves when the repository has all that the cluster's HSMs have now, or at once if they send no images.
+   * Rejects with KMSInternalException if that takes too long, unless the operator accepts keys without a
+   * backup.
    */
   async awaitImage(cluster: ClusterRecord): Promise<void> {
     const { repository } = this;
@@ -130,7 +133,10 @@ export class RemoteImages {
     );
   }
 
-  /** Returns the image for a point: one that has arrived, or the `known` one, or the spare. `save` must copy a new one. */
+  /**
+   * Returns the image for a point: one that has arrived, or the `known` one, or the spare. `save` must copy a
+   * new one.
+   */
   async take<Saved extends ClusterImage>(
     cluster: ClusterRecord,
     known: Saved | undefined,
@@ -145,7 +151,10 @@ export class RemoteImages {
     return image;
   }
 
-  /** In the background, updates the spare, and on the leader fetches an image if the cluster has changed. Never throws. */
+  /**
+   * In the background, updates the spare, and on the leader fetches an image if the cluster has changed.
+   * Never throws.
+   */
   refresh(cluster: ClusterRecord): void {
     const { id, account, state, hsms } = cluster;
     const { host } = this.#parts;
@@ -180,8 +189,9 @@ export class RemoteImages {
   }
 
   /**
-   * Without a repository, a spare is kept only for HSMs that cannot send an image. That of a running cluster would come
-   * to have keys that were deleted since, and the owner of a cluster without HSMs expects no copy to remain.
+   * Without a repository, a spare is kept only for HSMs that cannot send an image. That of a running cluster
+   * would come to have keys that were deleted since, and the owner of a cluster without HSMs expects no copy
+   * to remain.
    */
   #updateSpare(cluster: ClusterRecord): void {
     if (cluster.elsewhere === undefined) return;

@@ -1,9 +1,10 @@
 /**
  * Keeps a spare of each cluster's newest image in the data folder (docs/internals/formats/hsm-image.md).
  *
- * A new repository starts empty, a former one is behind, and a bucket's copies cannot be read after a rotation of the
- * seal. A machine that is lost or locked at that time cannot send its image again, so the next point takes the spare.
- * An image without a recovery key gets no spare, because the unlock code would then open a copy of the server's disk.
+ * A new repository starts empty, a former one is behind, and a bucket's copies cannot be read after a
+ * rotation of the seal. A machine that is lost or locked at that time cannot send its image again, so the
+ * next point takes the spare. An image without a recovery key gets no spare, because the unlock code would
+ * then open a copy of the server's disk.
  */
 import { hash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -37,7 +38,9 @@ export class SpareImages {
     this.#folder = folder;
   }
 
-  /** Returns the cluster's spare if it is intact, and newer than the image that the repository has, if any. */
+  /**
+   * Returns the cluster's spare if it is intact, and newer than the image that the repository has, if any.
+   */
   async newerThan(known: ClusterImage | undefined, clusterId: string): Promise<ImageWithBytes | undefined> {
     return (await this.#isNewerThan(known, clusterId)) ? this.#read(clusterId) : undefined;
   }
@@ -58,8 +61,9 @@ export class SpareImages {
   }
 
   /**
-   * Makes `image` the cluster's spare, or removes the spare if that is undefined. `load` returns the bytes of an image.
-   * It never rejects: after a failure the earlier spare stays, and a call a minute later tries again.
+   * Makes `image` the cluster's spare, or removes the spare if that is undefined. `load` returns the bytes of
+   * an image. It never rejects: after a failure the earlier spare stays, and a call a minute later tries
+   * again.
    */
   async update(
     clusterId: string,
@@ -102,7 +106,10 @@ export class SpareImages {
   }
 }
 
-/** The file is not authenticated. The tenant's secrets authenticate the image, and its id becomes part of a file name. */
+/**
+ * The file is not authenticated. The tenant's secrets authenticate the image, and its id becomes part of a
+ * file name.
+ */
 function spareIn(file: Buffer, clusterId: string): ImageWithBytes | undefined {
   const end = file.indexOf('\n');
   if (file.toString('latin1', 0, MAGIC.length) !== MAGIC) return undefined;

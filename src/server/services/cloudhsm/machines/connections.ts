@@ -1,4 +1,6 @@
-/** Keeps a node's hosts in line with the machines that tenants have added, and with the operator's allow-list. */
+/**
+ * Keeps a node's hosts in line with the machines that tenants have added, and with the operator's allow-list.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
@@ -84,7 +86,8 @@ export class MachineConnections {
       readKey: () => retryConflicts(() => this.#prepareConnection(rowId)),
       warn: (event: string, facts: object) => this.#parts.log.warn(event, { ...facts, account }),
     };
-    // A forbidden machine keeps its place, or the account's next HSM would silently go to a machine of the operator.
+    // A forbidden machine keeps its place, or the account's next HSM would silently go to a machine of the
+    // operator.
     const client = isAllowed
       ? remoteHsmClient(remote, use)
       : new HostClient({ ...use, machine: host, requestPair: () => undefined });
@@ -99,7 +102,9 @@ export class MachineConnections {
     if (client !== undefined) this.#parts.hsmHost.remove(client);
   }
 
-  /** Returns the machine's key. Only this node can see that the machine is its own, so it first records that. */
+  /**
+   * Returns the machine's key. Only this node can see that the machine is its own, so it first records that.
+   */
   async #prepareConnection(id: string): Promise<Buffer> {
     const { rows, engine, hsmHost } = this.#parts;
     const stored = await rows.get(tenantMachineTable, id);

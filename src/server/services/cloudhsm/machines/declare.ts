@@ -1,4 +1,7 @@
-/** DeclareHsmMachine, an operation of the `lockholm` service. Only custody answers about the account's data use it. */
+/**
+ * DeclareHsmMachine, an operation of the `lockholm` service. Only custody answers about the account's data
+ * use it.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';

@@ -1,4 +1,7 @@
-/** The machines that tenants have added for their HSMs: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
+/**
+ * The machines that tenants have added for their HSMs:
+ * docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
+ */
 
 import { isIP, SocketAddress } from 'node:net';
 import { type AccountId, PARTITION } from '../../../../base/ids.ts';
@@ -18,7 +21,10 @@ export interface TenantMachine {
   readonly port: number;
   /** If this is empty, it gets the zones that no other machine of the account names. */
   readonly zones: readonly string[];
-  /** The ARN of the caller that added it and gave all its addresses since, and the time in milliseconds since the epoch. */
+  /**
+   * The ARN of the caller that added it and gave all its addresses since, and the time in milliseconds since
+   * the epoch.
+   */
   readonly addedBy: string;
   readonly added: number;
   /** Whether it has had an address of a node, or of a host in the settings. */
@@ -27,18 +33,26 @@ export interface TenantMachine {
   readonly providers?: readonly MachineProvider[];
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;
-  /** When the account gave it up. The row stays, so that the machine is refused and its past counts as the account's. */
+  /**
+   * When the account gave it up. The row stays, so that the machine is refused and its past counts as the
+   * account's.
+   */
   readonly givenUp?: number;
 }
 
-/** Followed by a machine id, this names the row of the table `setting` for a host that the operator has given up. */
+/**
+ * Followed by a machine id, this names the row of the table `setting` for a host that the operator has given
+ * up.
+ */
 export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 
 export interface MachineProvider {
   /** A company, or the word of custody/laws.ts for a machine of the account's own. */
   readonly name: string;
   readonly laws: readonly Law[];
-  /** The address that the machine had. At another one, the same files may be on another company's hardware. */
+  /**
+   * The address that the machine had. At another one, the same files may be on another company's hardware.
+   */
   readonly host: string;
   /** The ARN of the caller that declared it. Times are milliseconds since the epoch. */
   readonly by: string;
@@ -88,7 +102,9 @@ export const isCanonicalAddress = (address: string): boolean =>
     !/[.%]/.test(address) &&
     new SocketAddress({ address, family: 'ipv6' }).address === address);
 
-/** Applies the setting `hsm-allow-list`, in which a network of all addresses stands for the public ones only. */
+/**
+ * Applies the setting `hsm-allow-list`, in which a network of all addresses stands for the public ones only.
+ */
 export const isAllowedAddress = (address: string, allowList: readonly string[]): boolean =>
   addressMatcher(isPublicAddress(address) ? allowList : allowList.filter((each) => !/\/0{1,3}$/.test(each)))(
     address,

@@ -1,4 +1,7 @@
-/** AddHsmMachine, ListHsmMachines, GiveUpHsmMachine and RemoveHsmMachine, which are operations of the `lockholm` service. */
+/**
+ * AddHsmMachine, ListHsmMachines, GiveUpHsmMachine and RemoveHsmMachine, which are operations of the
+ * `lockholm` service.
+ */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
@@ -164,7 +167,10 @@ async function requireMachine(rows: Rows, account: string, id: string) {
   );
 }
 
-/** Refuses a lost machine from now on, and frees its zones for another. GiveUpHsm comes first, for each of its HSMs. */
+/**
+ * Refuses a lost machine from now on, and frees its zones for another. GiveUpHsm comes first, for each of its
+ * HSMs.
+ */
 export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
   on: noResource,
   accepts: 'all',
@@ -190,7 +196,10 @@ export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
   },
 });
 
-/** Forgets a machine, and erases nothing there. If it is added again it has the same id, so its backups are found. */
+/**
+ * Forgets a machine, and erases nothing there. If it is added again it has the same id, so its backups are
+ * found.
+ */
 export const removeHsmMachine = operation('RemoveHsmMachine', {
   on: noResource,
   accepts: 'all',

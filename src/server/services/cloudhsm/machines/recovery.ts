@@ -1,4 +1,7 @@
-/** The operations of the `lockholm` service with which a tenant checks the backup of its HSMs, and replaces lost ones. */
+/**
+ * The operations of the `lockholm` service with which a tenant checks the backup of its HSMs, and replaces
+ * lost ones.
+ */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -36,8 +39,8 @@ const onCluster =
   };
 
 /**
- * Removes an HSM without a last backup. If its machine answers, the caller must ask for the erasure, so that a machine
- * which has just come back does not lose the only copy of its keys.
+ * Removes an HSM without a last backup. If its machine answers, the caller must ask for the erasure, so that
+ * a machine which has just come back does not lose the only copy of its keys.
  */
 export const giveUpHsm = operation('GiveUpHsm', {
   on: onCluster('cloudhsm:DeleteHsm'),
@@ -52,7 +55,8 @@ export const giveUpHsm = operation('GiveUpHsm', {
       throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
     }
     const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;
-    // A tenant's machine can answer and still never finish a deletion. On a shared one, the process would stay behind.
+    // A tenant's machine can answer and still never finish a deletion. On a shared one, the process would
+    // stay behind.
     const isStuck = hsm.state === 'DELETE_IN_PROGRESS' && isTenantMachine(hsm.machine);
     if (isReachable && !Erase && !isStuck)
       throw invalidRequest(
@@ -98,9 +102,10 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
 });
 
 /**
- * An image and the unlock code yield even keys that are not extractable, which the administrator of HSMs on the
- * operator's machines cannot get otherwise. So only an image under a recovery key is returned whole: the holder of that
- * key had the HSMs' files. Of any other, the caller gets the header, which an HSM that restores it shows to anyone.
+ * An image and the unlock code yield even keys that are not extractable, which the administrator of HSMs on
+ * the operator's machines cannot get otherwise. So only an image under a recovery key is returned whole: the
+ * holder of that key had the HSMs' files. Of any other, the caller gets the header, which an HSM that
+ * restores it shows to anyone.
  */
 export const getHsmImage = operation('GetHsmImage', {
   on: onCluster('cloudhsm:DescribeBackups'),
@@ -159,7 +164,10 @@ async function readImage(
   );
 }
 
-/** Like CreateHsm for a cluster without HSMs, but the caller chooses the backup, which may be the newest image. */
+/**
+ * Like CreateHsm for a cluster without HSMs, but the caller chooses the backup, which may be the newest
+ * image.
+ */
 export const restoreHsm = operation('RestoreHsm', {
   on: onCluster('cloudhsm:CreateHsm'),
   accepts: 'all',
@@ -204,7 +212,8 @@ async function adoptImage(
 }
 
 async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
-  // With the unlock code, the file yields keys that are not extractable. A machine's own claim does not earn it that.
+  // With the unlock code, the file yields keys that are not extractable. A machine's own claim does not earn
+  // it that.
   if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
     throw invalidRequest(
       "An image from the operator's machines is restored only on the operator's machines.",

@@ -27,8 +27,8 @@ interface Copy {
 }
 
 /**
- * The caller needs the action in both Regions, and TagResource if the copy gets tags (Service Authorization Reference,
- * "dependent actions").
+ * The caller needs the action in both Regions, and TagResource if the copy gets tags (Service Authorization
+ * Reference, "dependent actions").
  */
 const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async (
   input,
@@ -56,7 +56,10 @@ const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async
   };
 };
 
-/** CloudHSM API reference, "CopyBackupToRegion". The copy has no resource policy, and no cluster's retention applies. */
+/**
+ * CloudHSM API reference, "CopyBackupToRegion". The copy has no resource policy, and no cluster's retention
+ * applies.
+ */
 export const copyBackupToRegion = operation('CopyBackupToRegion', {
   on: onBothRegions,
   accepts: 'all',

@@ -27,7 +27,10 @@ import {
 import { recordSecretsTag } from '../saved-secrets.ts';
 import { chosenMode, requireValidNetworks, requireValidTags } from '../tags.ts';
 
-/** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
+/**
+ * CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without
+ * initialization.
+ */
 export const createCluster = operation('CreateCluster', {
   on: (input, ...rest): MaybePromise<Resolution<() => StoredBackup | null>> =>
     input.SourceBackupId === undefined
@@ -108,7 +111,9 @@ function newCluster(
   };
 }
 
-/** The custody report of the owner needs this record. The write also conflicts with a withdrawal of the share. */
+/**
+ * The custody report of the owner needs this record. The write also conflicts with a withdrawal of the share.
+ */
 function recordRestore(backup: StoredBackup, account: AccountId): RowsChange {
   const { account: owner, restoredBy = [] } = backup.value;
   return account === owner ? {} : putBackup(backup, { restoredBy: [...new Set([...restoredBy, account])] });

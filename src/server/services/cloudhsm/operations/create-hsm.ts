@@ -83,7 +83,10 @@ export async function addHsm(
   return describeHsm(placed, hsm, parts.host);
 }
 
-/** How a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of the other HSMs. */
+/**
+ * How a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of the other
+ * HSMs.
+ */
 async function bootstrapOf(
   cluster: ClusterRecord,
   { backups, host, images }: CloudHsm,
@@ -103,7 +106,8 @@ async function bootstrapOf(
       `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
     );
   const newest = await backups.newestReady(cluster, id);
-  // An HSM that was given up or erased made no last backup, and restoring an earlier one would replace its image.
+  // An HSM that was given up or erased made no last backup, and restoring an earlier one would replace its
+  // image.
   const image = images.newestOf(id);
   const content = newest?.value.content;
   const isAhead =

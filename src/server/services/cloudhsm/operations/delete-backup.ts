@@ -10,7 +10,9 @@ import { backupResource } from '../resources.ts';
 /** "Deleting and restoring backups", CloudHSM user guide. */
 const PENDING_DAYS = 7;
 
-/** CloudHSM API reference, "DeleteBackup". The backup can be restored until it is destroyed seven days later. */
+/**
+ * CloudHSM API reference, "DeleteBackup". The backup can be restored until it is destroyed seven days later.
+ */
 export const deleteBackup = operation('DeleteBackup', {
   on: existing(backupResource, 'BackupId'),
   accepts: 'all',

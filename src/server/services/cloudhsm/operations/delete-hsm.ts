@@ -52,13 +52,16 @@ function namedBy({ HsmId, EniId, EniIp }: DeleteHsmRequest, hsms: readonly HsmRe
   return found;
 }
 
-/** Returns whether to back up first. Throws CloudHsmInvalidRequestException if the deletion could lose keys. */
+/**
+ * Returns whether to back up first. Throws CloudHsmInvalidRequestException if the deletion could lose keys.
+ */
 function requireDeletable(
   cluster: ClusterRecord,
   hsm: HsmRecord,
   { host }: CloudHsm,
 ): 'needs-backup' | 'is-saved' {
-  // Every key is stored on all members before it is acknowledged, so any usable one has the keys of a lost one.
+  // Every key is stored on all members before it is acknowledged, so any usable one has the keys of a lost
+  // one.
   const isServed = hasUsableHsm(cluster, host);
   const problem = isServed ? undefined : machineProblem(cluster, hsm, host);
   if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${giveUpAdvice(hsm)}`);

@@ -3,7 +3,10 @@ import { operation } from '../cloudhsm.ts';
 import { policyOwner } from '../resources.ts';
 import { shownPolicy } from '../rules/backup-policy.ts';
 
-/** CloudHSM API reference, "DeleteResourcePolicy". Clusters that were created from the backup are not affected. */
+/**
+ * CloudHSM API reference, "DeleteResourcePolicy". Clusters that were created from the backup are not
+ * affected.
+ */
 export const deleteResourcePolicy = operation('DeleteResourcePolicy', {
   on: policyOwner,
   accepts: 'all',

@@ -8,8 +8,8 @@ import { filter, pageOf } from '../rules/listing.ts';
 const MAX_RESULTS = 50;
 
 /**
- * CloudHSM API reference, "DescribeBackups". The default order is newest first. Destroyed backups are listed only when
- * filtering by id or state.
+ * CloudHSM API reference, "DescribeBackups". The default order is newest first. Destroyed backups are listed
+ * only when filtering by id or state.
  */
 export const describeBackups = operation('DescribeBackups', {
   on: noResource,

@@ -7,7 +7,9 @@ import { filter, pageOf } from '../rules/listing.ts';
 
 const MAX_RESULTS = 25;
 
-/** CloudHSM API reference, "DescribeClusters". Deleted clusters are listed only when filtering by id or state. */
+/**
+ * CloudHSM API reference, "DescribeClusters". Deleted clusters are listed only when filtering by id or state.
+ */
 export const describeClusters = operation('DescribeClusters', {
   on: noResource,
   accepts: 'all',

@@ -6,7 +6,10 @@ import { invalidRequest, notSupported } from '../errors.ts';
 import { clusterResource } from '../resources.ts';
 import { retentionDays } from '../rules/new-cluster.ts';
 
-/** CloudHSM API reference, "ModifyCluster". Changing HsmType is not supported, because all types are identical here. */
+/**
+ * CloudHSM API reference, "ModifyCluster". Changing HsmType is not supported, because all types are identical
+ * here.
+ */
 export const modifyCluster = operation('ModifyCluster', {
   on: existing(clusterResource, 'ClusterId'),
   accepts: 'all',

@@ -40,8 +40,8 @@ const output = structure({
 });
 
 /**
- * Records that an HSM of this server exported a key, so that a later import of the same bytes has its origin. A receipt
- * proves no more than what the HSM signed.
+ * Records that an HSM of this server exported a key, so that a later import of the same bytes has its origin.
+ * A receipt proves no more than what the HSM signed.
  */
 export const addExportReceipt = ({ rows, clusters }: ReceiptParts) =>
   operatorOperation({
@@ -97,8 +97,8 @@ interface VerifiedReceipt {
 }
 
 /**
- * Checks that an HSM of a cluster of this server signed the receipt. A certificate of the customer's CA is not enough,
- * because the CA can certify keys that are not in the HSMs.
+ * Checks that an HSM of a cluster of this server signed the receipt. A certificate of the customer's CA is
+ * not enough, because the CA can certify keys that are not in the HSMs.
  */
 async function verifyReceipt(
   encoded: Uint8Array,
@@ -139,7 +139,8 @@ function certificatesOf({ id, initialization }: ClusterRecord) {
 }
 
 /**
- * Returns the hash of the wrapping key. Throws unless the key was generated in the HSMs and wrapped under a public key.
+ * Returns the hash of the wrapping key. Throws unless the key was generated in the HSMs and wrapped under a
+ * public key.
  */
 function requireImportable({ origin, wrappingKey, mechanism }: ExportStatement): string {
   if (origin !== 'generated')

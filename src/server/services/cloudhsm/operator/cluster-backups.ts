@@ -1,4 +1,7 @@
-/** CloudHSM backups on request of the operator, and what they lack. For backups of the server, see cluster-images.ts. */
+/**
+ * CloudHSM backups on request of the operator, and what they lack. For backups of the server, see
+ * cluster-images.ts.
+ */
 
 import type { AccountRegion } from '../../../../base/ids.ts';
 import { accountRegionPrefix } from '../../../../base/ids.ts';
@@ -29,7 +32,9 @@ export interface SavedCluster extends AccountRegion {
   readonly problem?: string;
   /** Users or keys in its HSMs changed since its newest backup, or an HSM cannot say that they did not. */
   readonly changed: boolean;
-  /** The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids. */
+  /**
+   * The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids.
+   */
   readonly missingKeys: number;
   readonly firstMissingKeys: readonly string[];
 }
@@ -64,7 +69,9 @@ export class ClusterBackups {
     this.#parts = parts;
   }
 
-  /** Backs up the clusters one at a time. A failure is recorded in `problems` and does not stop the others. */
+  /**
+   * Backs up the clusters one at a time. A failure is recorded in `problems` and does not stop the others.
+   */
   async make({ only }: MakeOptions = {}): Promise<MadeBackups> {
     const clusters = await this.#clusters(({ id, state, hsms }) =>
       only === undefined ? state === 'ACTIVE' && hsms.length > 0 : id === only && state !== 'DELETED',
@@ -78,8 +85,8 @@ export class ClusterBackups {
   }
 
   /**
-   * Returns the backup state of each cluster. `made` is the result of a backup that just ran. Without it, missing keys
-   * are searched for only in clusters that have changed.
+   * Returns the backup state of each cluster. `made` is the result of a backup that just ran. Without it,
+   * missing keys are searched for only in clusters that have changed.
    */
   async describe(made?: Pick<MadeBackups, 'backups' | 'problems'>): Promise<readonly SavedCluster[]> {
     const newest = newestOf(made?.backups ?? (await this.#ready()));
@@ -163,7 +170,10 @@ export class ClusterBackups {
     return isCurrent ? [] : this.keysSince(cluster, image);
   }
 
-  /** Returns the ids of KMS keys that were created in the HSMs after the backup started; without a backup, of all. */
+  /**
+   * Returns the ids of KMS keys that were created in the HSMs after the backup started; without a backup, of
+   * all.
+   */
   async keysSince(cluster: ClusterRecord, backup: Saved | undefined): Promise<readonly string[]> {
     const stores = (await this.#parts.keyStores.all(cluster)).filter(
       ({ value }) => value.clusterId === cluster.id,

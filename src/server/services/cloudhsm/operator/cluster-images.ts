@@ -52,8 +52,9 @@ export class ClusterImages {
   }
 
   /**
-   * Returns the newest image of each cluster on other machines, without waiting for any. A cluster keeps its image while
-   * it has no HSM, because that may be the only copy of its keys. `save` must copy the bytes of a new image.
+   * Returns the newest image of each cluster on other machines, without waiting for any. A cluster keeps its
+   * image while it has no HSM, because that may be the only copy of its keys. `save` must copy the bytes of a
+   * new image.
    */
   async takeRemote<Saved extends ClusterImage>(
     known: readonly Saved[],
@@ -70,8 +71,9 @@ export class ClusterImages {
   }
 
   /**
-   * Returns an image of each local cluster. It is the `known` one if the cluster is locked, or is unchanged and `renew`
-   * is false. `save` must copy the file of a new image. If `isStrict`, a cluster that cannot be asked counts as stale.
+   * Returns an image of each local cluster. It is the `known` one if the cluster is locked, or is unchanged
+   * and `renew` is false. `save` must copy the file of a new image. If `isStrict`, a cluster that cannot be
+   * asked counts as stale.
    */
   async take<Saved extends ClusterImage>(
     known: readonly Saved[],
@@ -104,7 +106,10 @@ export class ClusterImages {
     return { images, stale };
   }
 
-  /** Returns the change that recreates the local HSMs of a restored server, each cluster from its newest backup. */
+  /**
+   * Returns the change that recreates the local HSMs of a restored server, each cluster from its newest
+   * backup.
+   */
   async restore(images: readonly ClusterImage[]) {
     const changes: RowsChange[] = [];
     const lost: string[] = [];

@@ -49,7 +49,10 @@ export const giveUpHsmHost = (parts: Parts) =>
     },
   });
 
-/** A replacement may have the name of the lost host, so only the machines of that name that do not answer count. */
+/**
+ * A replacement may have the name of the lost host, so only the machines of that name that do not answer
+ * count.
+ */
 async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
   const all = await Array.fromAsync(rows.everywhere());
   const named = all.flatMap(({ value }) => machinesOf(value)).filter(({ names }) => names.at(-1) === name);

@@ -15,7 +15,9 @@ export interface HsmInventory {
   readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
   /** The active clusters on other machines whose new keys reach no backup, although the server has one. */
   readonly notBackedUp: readonly string[];
-  /** The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch. */
+  /**
+   * The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch.
+   */
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
 

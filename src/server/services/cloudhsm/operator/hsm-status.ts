@@ -37,10 +37,15 @@ const cluster = structure(
     State: text,
     /** `attended` or `unattended`. */
     Start: text,
-    /** When the certificate of the cluster or of its CA expires (ISO 8601). Absent until the cluster is initialized. */
+    /**
+     * When the certificate of the cluster or of its CA expires (ISO 8601). Absent until the cluster is
+     * initialized.
+     */
     CertificateExpires: text,
     Hsms: listOf(hsm),
-    /** The ids of HSMs that were deleted while their machine could not be reached, and still have their keys. */
+    /**
+     * The ids of HSMs that were deleted while their machine could not be reached, and still have their keys.
+     */
     UnerasedHsms: listOf(text),
     /** Those of them that were given up, and are not erased even if their machine returns. */
     GivenUpHsms: listOf(text),

@@ -28,7 +28,9 @@ export const savedClusterMembers = {
   Problem: text,
   /** Whether users or keys in its HSMs have changed since the backup. Also true if an HSM cannot be asked. */
   Changed: flag,
-  /** The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids. */
+  /**
+   * The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids.
+   */
   MissingKeys: count,
   FirstMissingKeys: listOf(text),
 } as const;

@@ -1,7 +1,8 @@
 /**
- * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one in a
- * subnet. On another machine each has its own port, stored as `:<port>`, because the address of that machine may
- * change. On a machine that a tenant added it is `:<port>/<machine id>`, so that tenants do not compete for ports.
+ * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one
+ * in a subnet. On another machine each has its own port, stored as `:<port>`, because the address of that
+ * machine may change. On a machine that a tenant added it is `:<port>/<machine id>`, so that tenants do not
+ * compete for ports.
  */
 
 import { createHash } from 'node:crypto';
@@ -23,8 +24,9 @@ export interface AllocatedAddress {
 const TRIES = 64;
 
 /**
- * Returns a free address, or the requested IpAddress `wanted`, with the change that reserves it. If another request
- * reserves it first, the commit conflicts. Throws CloudHsmInvalidRequestException if no such address is available.
+ * Returns a free address, or the requested IpAddress `wanted`, with the change that reserves it. If another
+ * request reserves it first, the commit conflicts. Throws CloudHsmInvalidRequestException if no such address
+ * is available.
  */
 export async function allocateAddress(
   hsmId: string,
@@ -63,7 +65,10 @@ export async function allocateAddress(
 const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');
 const portOf = ({ address }: HsmRecord): number => Number.parseInt(address.slice(1), 10);
 
-/** While the HSM's host is not connected, its last name is used, because the HSM itself may still be reachable. */
+/**
+ * While the HSM's host is not connected, its last name is used, because the HSM itself may still be
+ * reachable.
+ */
 function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   const location = locationOf(cluster, hsm);
   const recorded = machinesOf(cluster)
@@ -91,8 +96,8 @@ const taken = (address: string, hsmId: string): AllocatedAddress => ({
 });
 
 /**
- * The address depends on the HSM's id, so that two servers on one machine rarely choose the same. It never ends in .0
- * or .255.
+ * The address depends on the HSM's id, so that two servers on one machine rarely choose the same. It never
+ * ends in .0 or .255.
  */
 function candidate(prefix: string, hsmId: string, attempt: number): string {
   const [third = 0, fourth = 0] = createHash('sha256').update(`${hsmId}/${attempt}`).digest();

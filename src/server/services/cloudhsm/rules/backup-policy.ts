@@ -12,7 +12,10 @@ import { backupArn } from '../ids.ts';
 import { backupResource } from '../resources.ts';
 
 const DESCRIBE = 'cloudhsm:DescribeBackups';
-/** The only operations that AWS allows across accounts. So no policy can lock the owner out, or hand over control. */
+/**
+ * The only operations that AWS allows across accounts. So no policy can lock the owner out, or hand over
+ * control.
+ */
 const ACTIONS = ['cloudhsm:CreateCluster', DESCRIBE];
 const ANY_ACCOUNT = '*';
 
@@ -53,7 +56,10 @@ function allowedAccounts({ effect, principal }: Statement): readonly string[] {
 export const shownPolicy = async ({ policy }: BackupRecord, { rows }: CloudHsm) =>
   policy === undefined ? {} : { Policy: await toPrincipalArns(new Directory(rows), policy.document) };
 
-/** Returns the backups of other accounts in the call's Region that the caller may describe, without their tags. */
+/**
+ * Returns the backups of other accounts in the call's Region that the caller may describe, without their
+ * tags.
+ */
 export async function sharedBackups(call: CloudHsmCall, parts: CloudHsm): Promise<readonly BackupRecord[]> {
   const shared: BackupRecord[] = [];
   for await (const { value } of parts.backups.everywhere()) {

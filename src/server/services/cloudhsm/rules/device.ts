@@ -11,8 +11,8 @@ const findDevice = (name: string, account: string, parts: CloudHsm) =>
   parts.devices().find((device) => device.name === name && device.account === account);
 
 /**
- * Returns the device of a new cluster: that of its backup, or the one that its tags name. Throws if the account may not
- * use that. A host on another machine checks this itself, when the PIN is entered.
+ * Returns the device of a new cluster: that of its backup, or the one that its tags name. Throws if the
+ * account may not use that. A host on another machine checks this itself, when the PIN is entered.
  */
 export function chosenDevice(
   tags: readonly Tag[],

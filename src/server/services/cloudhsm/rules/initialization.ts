@@ -1,6 +1,6 @@
 /**
- * The two certificates of InitializeCluster ("Initialize the cluster", CloudHSM user guide): the customer's CA, which
- * is self-signed, and the certificate that it issued for the cluster's signing request.
+ * The two certificates of InitializeCluster ("Initialize the cluster", CloudHSM user guide): the customer's
+ * CA, which is self-signed, and the certificate that it issued for the cluster's signing request.
  */
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
@@ -10,7 +10,10 @@ import { isIssuedBy, isOfCluster, isValid, MAX_PEM_LENGTH } from '../../../../ke
 import type { Initialization } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 
-/** Validates both certificates against the signing request. Throws CloudHsmInvalidRequestException with the reason. */
+/**
+ * Validates both certificates against the signing request. Throws CloudHsmInvalidRequestException with the
+ * reason.
+ */
 export function initializationOf(
   { SignedCert, TrustAnchor }: InitializeClusterRequest,
   csr: string,

@@ -1,4 +1,7 @@
-/** Filters and pages of the listings. A token has the name of its listing and the last item returned, and no secret. */
+/**
+ * Filters and pages of the listings. A token has the name of its listing and the last item returned, and no
+ * secret.
+ */
 import { makePageToken, parsePageToken, takePage } from '../../../../base/aws/paging.ts';
 import { invalidRequest } from '../errors.ts';
 

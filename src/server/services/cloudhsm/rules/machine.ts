@@ -73,7 +73,9 @@ export interface Placement {
   /** The id of the machine, or undefined for the server's own. */
   readonly machine: string | undefined;
   readonly host: HostClient;
-  /** Rewrites the row of a tenant's machine, so that its concurrent removal conflicts whichever commits first. */
+  /**
+   * Rewrites the row of a tenant's machine, so that its concurrent removal conflicts whichever commits first.
+   */
   readonly change: RowsChange;
 }
 
@@ -91,7 +93,8 @@ export async function placeHsm(
   const known: ClusterRecord = isFirst ? unplaced : cluster;
   const isLocal = !isFirst && cluster.elsewhere === undefined;
   const host = isLocal ? hosts.local : hosts.forZone(cluster.account, zone);
-  // A cluster is either on the server's machine or on others, because only the former is in backups of the server.
+  // A cluster is either on the server's machine or on others, because only the former is in backups of the
+  // server.
   if (host === undefined || (host === hosts.local && known.elsewhere !== undefined)) {
     const [hsm] = cluster.hsms;
     throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
@@ -125,8 +128,8 @@ function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: Hs
 }
 
 /**
- * Checks that a machine has the file of a backup, and returns the change that records a copy that its owner has put
- * there. Throws CloudHsmInvalidRequestException if it has none.
+ * Checks that a machine has the file of a backup, and returns the change that records a copy that its owner
+ * has put there. Throws CloudHsmInvalidRequestException if it has none.
  */
 export async function requireBackupAt(
   location: Location,

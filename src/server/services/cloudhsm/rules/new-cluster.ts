@@ -26,7 +26,10 @@ export function requireHsmType(type: string): void {
     throw invalidRequest(`The HSM type ${type} is not one of ${[...modesByType.keys()].join(', ')}.`);
 }
 
-/** Returns the requested mode, else the backup's, else FIPS. Throws if it conflicts with the HSM type or the backup. */
+/**
+ * Returns the requested mode, else the backup's, else FIPS. Throws if it conflicts with the HSM type or the
+ * backup.
+ */
 export function modeOf({ HsmType, Mode }: CreateClusterRequest, ofBackup?: ClusterMode): ClusterMode {
   const mode = Mode ?? ofBackup ?? 'FIPS';
   if (!modesByType.get(HsmType)?.includes(mode))
@@ -41,7 +44,10 @@ export function requireNetworkType(type: CreateClusterRequest['NetworkType']): v
   if (type === 'DUALSTACK') throw notSupported('NetworkType DUALSTACK');
 }
 
-/** Returns the retention, 90 days by default. Throws CloudHsmInvalidRequestException unless it is 7 to 379 days. */
+/**
+ * Returns the retention, 90 days by default. Throws CloudHsmInvalidRequestException unless it is 7 to 379
+ * days.
+ */
 export function retentionDays(policy: BackupRetentionPolicy | undefined): number {
   if (policy === undefined) return DEFAULT_RETENTION_DAYS;
   const days = Number(policy.Value);
@@ -54,8 +60,8 @@ export function retentionDays(policy: BackupRetentionPolicy | undefined): number
 }
 
 /**
- * Assigns the subnets to availability zones `a`, `b` and so on, one per zone as on AWS. Lockholm has no subnets, so any
- * distinct ids are accepted.
+ * Assigns the subnets to availability zones `a`, `b` and so on, one per zone as on AWS. Lockholm has no
+ * subnets, so any distinct ids are accepted.
  */
 export function zonesOf(
   { region }: AccountRegion,

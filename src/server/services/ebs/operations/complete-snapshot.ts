@@ -9,7 +9,10 @@ import { blocksOf, maskChecksum, watchUpload } from '../uploads.ts';
 
 const COMPLETED = { Status: 'completed' } as const;
 
-/** EBS direct APIs reference, "CompleteSnapshot". The LINEAR checksum is the SHA-256 of the blocks' checksums, in order. */
+/**
+ * EBS direct APIs reference, "CompleteSnapshot". The LINEAR checksum is the SHA-256 of the blocks' checksums,
+ * in order.
+ */
 export const completeSnapshot = operation('CompleteSnapshot', {
   on: onSnapshot('uploaded'),
   accepts: 'all',

@@ -32,7 +32,8 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
     const writer = await writerOf(ec2, found.value.account);
     const write = async (key: Uint8Array | undefined) => {
       const { rows, volumeHost, peers } = ec2;
-      // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other content.
+      // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other
+      // content.
       const begun = { salt: randomUUID(), time: call.time };
       const before = await rows.get(blockTable, rowId);
       await rows.commit(joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)));
@@ -41,7 +42,8 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
         const row = await rows.get(blockTable, rowId);
         return row?.value.salt === begun.salt ? row : undefined;
       };
-      // The writer that changed the row last wins. One that it has overtaken counts as written and overwritten.
+      // The writer that changed the row last wins. One that it has overtaken counts as written and
+      // overwritten.
       const block = { id, index, key, data, writer, sequence: (before?.version ?? 0) + 1 };
       await volumeHost
         .callIf(async () => (await findOwn()) !== undefined, 'writeBlock', block)

@@ -21,7 +21,10 @@ const audit = [
   'TagSpecifications',
 ] as const;
 
-/** EC2 API reference, "CopySnapshot". SDKs add a presigned URL, which is not needed because one server has both Regions. */
+/**
+ * EC2 API reference, "CopySnapshot". SDKs add a presigned URL, which is not needed because one server has
+ * both Regions.
+ */
 export const copySnapshot = operation('CopySnapshot', {
   on: plan,
   accepts: [...audit, 'DestinationRegion', 'PresignedUrl'],

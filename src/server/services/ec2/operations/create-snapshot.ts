@@ -12,7 +12,9 @@ import { specifiedTags, validText } from '../rules/tags.ts';
 import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
 import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../tables.ts';
 
-/** EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call. */
+/**
+ * EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call.
+ */
 export const createSnapshot = operation('CreateSnapshot', {
   on: plan,
   accepts: ['VolumeId', 'Description', 'Location', 'TagSpecifications'],

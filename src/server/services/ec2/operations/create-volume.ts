@@ -32,7 +32,9 @@ const members = [
 ] as const;
 const TOKEN_MISMATCH = 'IdempotentParameterMismatch';
 
-/** EC2 API reference, "CreateVolume". An unusable key fails the call, whereas AWS lets the volume fail later. */
+/**
+ * EC2 API reference, "CreateVolume". An unusable key fails the call, whereas AWS lets the volume fail later.
+ */
 export const createVolume = operation('CreateVolume', {
   on: plan,
   accepts: members,

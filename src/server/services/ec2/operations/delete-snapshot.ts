@@ -5,7 +5,9 @@ import { onOwnSnapshot } from '../rules/targets.ts';
 import { snapshotTable } from '../tables.ts';
 import { withShares } from './snapshot-attributes.ts';
 
-/** EC2 API reference, "DeleteSnapshot". Volumes and copies that were made from the snapshot keep their blocks. */
+/**
+ * EC2 API reference, "DeleteSnapshot". Volumes and copies that were made from the snapshot keep their blocks.
+ */
 export const deleteSnapshot = operation('DeleteSnapshot', {
   on: onOwnSnapshot(),
   accepts: 'all',

@@ -17,8 +17,8 @@ export function requireInstanceId(id: string): void {
 }
 
 /**
- * An instance id is only a name for the machine that uses a volume. Terraform checks the instance before it attaches
- * one, so every well-formed id in the request is `running`.
+ * An instance id is only a name for the machine that uses a volume. Terraform checks the instance before it
+ * attaches one, so every well-formed id in the request is `running`.
  */
 export const describeInstances = operation('DescribeInstances', {
   on: onRegion,

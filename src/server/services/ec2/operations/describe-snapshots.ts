@@ -5,7 +5,9 @@ import { absent, BATCH, listPage, scanAfter, tagFilters, timeText } from '../rul
 import { onRegion } from '../rules/targets.ts';
 import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
 
-/** EC2 API reference, "DescribeSnapshots". Only the owner sees a snapshot's tags, and whom it is shared with. */
+/**
+ * EC2 API reference, "DescribeSnapshots". Only the owner sees a snapshot's tags, and whom it is shared with.
+ */
 export const describeSnapshots = operation('DescribeSnapshots', {
   on: onRegion,
   accepts: 'all',
@@ -18,7 +20,8 @@ export const describeSnapshots = operation('DescribeSnapshots', {
       const shared = await Array.fromAsync(shares, ({ id }) =>
         findSnapshot(rows, call, id.slice(rowId(call, '').length)),
       );
-      // A shared snapshot may be gone by now. An own one must not take its place if unread shares come before it.
+      // A shared snapshot may be gone by now. An own one must not take its place if unread shares come before
+      // it.
       const end = shares[BATCH - 1]?.id.slice(rowId(call, '').length);
       const found = [...(await scanAfter(rows, snapshotTable, call, after)), ...shared]
         .flatMap((row) => row?.value ?? [])

@@ -67,7 +67,10 @@ export const describeVolumesModifications = operation('DescribeVolumesModificati
   },
 });
 
-/** A volume is `impaired` if its creation failed, or if it is attached and could not be served after a restart. */
+/**
+ * A volume is `impaired` if its creation failed, or if it is attached and could not be served after a
+ * restart.
+ */
 export const describeVolumeStatus = operation('DescribeVolumeStatus', {
   ...listing,
   async run(input, call, _found, { rows, attachments }) {

@@ -1,4 +1,7 @@
-/** The operations that share snapshots (EBS user guide, "Share an Amazon EBS snapshot with other AWS accounts"). */
+/**
+ * The operations that share snapshots (EBS user guide, "Share an Amazon EBS snapshot with other AWS
+ * accounts").
+ */
 
 import type { ModifySnapshotAttributeRequest } from '../../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../../base/errors.ts';

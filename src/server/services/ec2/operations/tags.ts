@@ -1,4 +1,7 @@
-/** EC2 API reference, "CreateTags", "DeleteTags" and "DescribeTags". A call changes all of its resources or none. */
+/**
+ * EC2 API reference, "CreateTags", "DeleteTags" and "DescribeTags". A call changes all of its resources or
+ * none.
+ */
 
 import type { DeleteTagsRequest } from '../../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../../base/errors.ts';

@@ -1,4 +1,6 @@
-/** Filters and pages for the Describe operations (EC2 user guide, "List and filter using the CLI and API"). */
+/**
+ * Filters and pages for the Describe operations (EC2 user guide, "List and filter using the CLI and API").
+ */
 
 import { makePageToken, PageItems, parsePageToken } from '../../../../base/aws/paging.ts';
 import type { Filter, Tag } from '../../../../base/aws/shapes/ec2.ts';
@@ -18,7 +20,9 @@ export const BATCH = 32;
 const MAX_FILTER_VALUES = 200;
 
 type Value = string | number | boolean | undefined;
-/** The values of an item, by filter name. `tag:` stands for all names with that prefix, and receives the rest. */
+/**
+ * The values of an item, by filter name. `tag:` stands for all names with that prefix, and receives the rest.
+ */
 export type Filters<Item> = Readonly<
   Record<string, (item: Item, tagKey: string) => Value | readonly Value[]>
 >;
@@ -60,7 +64,10 @@ export function compileFilters<Item>(
 interface Source<Row> {
   /** The ids that the request names. `get` throws if one does not exist. */
   readonly named?: { readonly ids: readonly string[] | undefined; get(id: string): Promise<Row> };
-  /** Returns the rows after an id, in any order, without a gap among the first BATCH. It is empty only at the end. */
+  /**
+   * Returns the rows after an id, in any order, without a gap among the first BATCH. It is empty only at the
+   * end.
+   */
   scan(after: string): Promise<readonly Row[]>;
 }
 
@@ -71,8 +78,9 @@ interface PageRequest {
 }
 
 /**
- * Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the next. If
- * the request has no MaxResults, the protocol follows the tokens itself (server/platform/api/aws-query/ec2.ts).
+ * Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the
+ * next. If the request has no MaxResults, the protocol follows the tokens itself
+ * (server/platform/api/aws-query/ec2.ts).
  */
 export async function listPage<Row extends { readonly id: string }, Item>(
   request: PageRequest,

@@ -18,7 +18,9 @@ const validate = tagValidator(
 
 export const mergeTags = tagMerger(({ Key }: Tag) => Key, tooMany);
 
-/** Refuses text that is too long, or that XML cannot represent and that would therefore break every listing. */
+/**
+ * Refuses text that is too long, or that XML cannot represent and that would therefore break every listing.
+ */
 export function validText(name: string, text: string, max: number): string {
   if (text.length <= max && !/[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/u.test(text))
     return text;

@@ -1,4 +1,7 @@
-/** What calls are authorised against, with the condition keys of AWS's service authorization reference for EC2. */
+/**
+ * What calls are authorised against, with the condition keys of AWS's service authorization reference for
+ * EC2.
+ */
 import type { Target } from '../../../../base/aws/call.ts';
 import type { AccountRegion } from '../../../../base/ids.ts';
 import { type AnyTags, type TagFacts, tagCondition } from '../../../platform/auth/tag-conditions.ts';
@@ -17,7 +20,9 @@ import type { SnapshotRecord, VolumeRecord } from '../tables.ts';
 import { zoneIdOf } from './zones.ts';
 
 type Value = string | number | boolean | readonly string[] | undefined;
-/** Values by the lower-case name of their condition key. A function is called only if a policy tests its key. */
+/**
+ * Values by the lower-case name of their condition key. A function is called only if a policy tests its key.
+ */
 export type Keys = Readonly<Record<string, Value | (() => Promise<Value>)>>;
 
 /** The conditions that come from the request. They override those of the resource. */
@@ -146,7 +151,10 @@ export function attributeKeys(attributes: Readonly<Record<string, Value>>): Keys
   };
 }
 
-/** Each value of the `singleValued` keys is authorised separately, so that an allowed one cannot carry others along. */
+/**
+ * Each value of the `singleValued` keys is authorised separately, so that an allowed one cannot carry others
+ * along.
+ */
 export const eachValueOf = (all: Keys, singleValued: readonly string[]): readonly Keys[] => [
   all,
   ...singleValued.flatMap((name) => [all[name] ?? []].flat().map((value) => ({ ...all, [name]: value }))),
@@ -187,7 +195,9 @@ export const onOwnSnapshot =
     };
   };
 
-/** Authorises against the volume and the instance, which defaults to the one that the volume is attached to. */
+/**
+ * Authorises against the volume and the instance, which defaults to the one that the volume is attached to.
+ */
 export const onAttachment: Resolver<
   { readonly VolumeId: string; readonly InstanceId?: string | undefined },
   Stored<VolumeRecord>,

@@ -1,4 +1,6 @@
-/** Each Region has six Availability Zones. They are only names, and do not affect where a volume is stored. */
+/**
+ * Each Region has six Availability Zones. They are only names, and do not affect where a volume is stored.
+ */
 
 const LETTERS = 'abcdef';
 

@@ -49,14 +49,20 @@ async function requireKey(
   return found;
 }
 
-/** No row lists the root's keys, so rewrite the account row to make concurrent calls conflict and keep the quota. */
+/**
+ * No row lists the root's keys, so rewrite the account row to make concurrent calls conflict and keep the
+ * quota.
+ */
 async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsChange> {
   const row = await rows.get(accountTable, account);
   if (row === undefined) throw noSuchEntity(`The account ${account} cannot be found.`);
   return accountTable.update(row, row.value);
 }
 
-/** The account's policies cannot limit its root, so the holder of a sign-in link must neither become it nor lock it out. */
+/**
+ * The account's policies cannot limit its root, so the holder of a sign-in link must neither become it nor
+ * lock it out.
+ */
 function protectRootKeys(user: User | undefined, { caller }: IamCall): void {
   if (user === undefined && caller.consoleKey !== undefined)
     throw accessDenied("A console session cannot change the root user's access keys. Use the aws command.");

@@ -1,6 +1,6 @@
 /**
- * IAM user guide, "Generate credential reports for your AWS account". AWS keeps a report for four hours. Here it is
- * computed when it is read, so it is always ready and current.
+ * IAM user guide, "Generate credential reports for your AWS account". AWS keeps a report for four hours. Here
+ * it is computed when it is read, so it is always ready and current.
  */
 import { rootArn } from '../../../../base/ids.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
@@ -55,7 +55,10 @@ export const getCredentialReport = operation('GetCredentialReport', {
 
 type Key = Stored<AccessKey>;
 
-/** An operator can give a root more than two keys. The oldest active ones come first, as they matter most to an audit. */
+/**
+ * An operator can give a root more than two keys. The oldest active ones come first, as they matter most to
+ * an audit.
+ */
 async function formatLine(identity: readonly string[], keys: readonly Key[], iam: Iam): Promise<string> {
   const [first, second] = keys.toSorted(
     (a, b) => Number(isActive(b)) - Number(isActive(a)) || a.value.created - b.value.created,

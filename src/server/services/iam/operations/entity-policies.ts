@@ -1,6 +1,6 @@
 /**
- * IAM API reference: attached and inline policies of users, groups and roles. The operations for the three kinds differ
- * only in the input member that names the entity.
+ * IAM API reference: attached and inline policies of users, groups and roles. The operations for the three
+ * kinds differ only in the input member that names the entity.
  */
 
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';

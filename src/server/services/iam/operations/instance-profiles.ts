@@ -80,7 +80,9 @@ export const listInstanceProfilesForRole = operation('ListInstanceProfilesForRol
   },
 });
 
-/** An instance launched with the profile gets the role's permissions, so the caller also needs iam:PassRole. */
+/**
+ * An instance launched with the profile gets the role's permissions, so the caller also needs iam:PassRole.
+ */
 export const addRoleToInstanceProfile = operation('AddRoleToInstanceProfile', {
   on: {
     ...namedEntity('instance-profile', 'InstanceProfileName'),

@@ -98,7 +98,9 @@ export const getPolicy = operation('GetPolicy', {
   },
 });
 
-/** AWS managed policies have no row with usage counts, so compute all counts in one pass over the entities. */
+/**
+ * AWS managed policies have no row with usage counts, so compute all counts in one pass over the entities.
+ */
 async function countUses(directory: Directory, account: AccountId) {
   const attachments = new Map<string, number>();
   const boundaries = new Map<string, number>();
@@ -114,7 +116,9 @@ async function countUses(directory: Directory, account: AccountId) {
   });
 }
 
-/** Returns the AWS managed policies that the account has attached or uses as boundaries, with their documents. */
+/**
+ * Returns the AWS managed policies that the account has attached or uses as boundaries, with their documents.
+ */
 export async function usedAwsPolicies(directory: Directory, account: AccountId) {
   const uses = await countUses(directory, account);
   return [...awsPolicies.values()]

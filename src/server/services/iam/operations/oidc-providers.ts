@@ -36,7 +36,10 @@ export const namedProvider: EntityResolver<NamesProvider, StoredEntity<'oidc-pro
     requireProvider(directory, account, OpenIDConnectProviderArn),
 };
 
-/** The ARN is compared case-sensitively, as in policies. Otherwise a caller could bypass a Deny by changing case. */
+/**
+ * The ARN is compared case-sensitively, as in policies. Otherwise a caller could bypass a Deny by changing
+ * case.
+ */
 async function findProvider(directory: Directory, account: AccountId, arn: string) {
   const found = await directory.find(account, 'oidc-provider', arn.slice(providerArn(account, '').length));
   return found && providerArn(account, found.value.name) === arn ? found : undefined;

@@ -15,8 +15,8 @@ const changesOf = ({ newName, newPath }: Renaming) => ({
 });
 
 /**
- * Returns the row of a rename. The caller also needs permission for the new ARN (IAM API reference, "UpdateUser").
- * Otherwise a user who may update itself could move into a path that policies trust.
+ * Returns the row of a rename. The caller also needs permission for the new ARN (IAM API reference,
+ * "UpdateUser"). Otherwise a user who may update itself could move into a path that policies trust.
  */
 export const renaming = <Input>(
   kind: 'user' | 'group',

@@ -1,4 +1,6 @@
-/** IAM API reference: service-linked roles. No service assumes them here, so they have no permissions policy. */
+/**
+ * IAM API reference: service-linked roles. No service assumes them here, so they have no permissions policy.
+ */
 import { hash } from 'node:crypto';
 import type {
   CreateServiceLinkedRoleRequest,

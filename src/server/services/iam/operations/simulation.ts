@@ -30,7 +30,9 @@ interface Source {
 const named = (documents: readonly string[] | undefined, member: string): readonly Source[] =>
   (documents ?? []).map((document, index) => ({ name: `${member}.${index + 1}`, document }));
 
-/** Costs in steps: of parsing or compiling one character of a policy, and of one XML element of the answer. */
+/**
+ * Costs in steps: of parsing or compiling one character of a policy, and of one XML element of the answer.
+ */
 const PARSE_STEPS = 20;
 const ELEMENT_STEPS = 100;
 
@@ -126,7 +128,10 @@ async function simulate(
   return { EvaluationResults: results, ...page };
 }
 
-/** Yields the pairs of action and resource that follow the pair with index `after`, without listing earlier ones. */
+/**
+ * Yields the pairs of action and resource that follow the pair with index `after`, without listing earlier
+ * ones.
+ */
 function* pairsAfter(
   { ActionNames: actions, ResourceArns: resources = ['*'] }: Simulation,
   after: string | undefined,
@@ -177,7 +182,9 @@ export const simulateCustomPolicy = operation('SimulateCustomPolicy', {
   },
 });
 
-/** For an operation that reads the policies of a user, group or role, and is authorised against that entity. */
+/**
+ * For an operation that reads the policies of a user, group or role, and is authorised against that entity.
+ */
 const policySource = byArn(({ PolicySourceArn }: { readonly PolicySourceArn: string }) => PolicySourceArn);
 
 export const simulatePrincipalPolicy = operation('SimulatePrincipalPolicy', {

@@ -14,7 +14,10 @@ type Tagged = 'user' | 'role' | 'policy' | 'instance-profile' | 'oidc-provider';
 type TaggedName = 'User' | 'Role' | 'Policy' | 'InstanceProfile' | 'OpenIDConnectProvider';
 type AnyResolver<Found> = EntityResolver<never, Found>;
 
-/** Returns the Tag, Untag and List...Tags operations for one kind. `listed` finds undefined for an entity that cannot have tags. */
+/**
+ * Returns the Tag, Untag and List...Tags operations for one kind. `listed` finds undefined for an entity that
+ * cannot have tags.
+ */
 function tagOperationsOf(
   name: TaggedName,
   kind: Tagged,

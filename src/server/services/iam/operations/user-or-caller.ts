@@ -7,7 +7,10 @@ import { arnOfNamed, type EntityResolver } from '../resolvers.ts';
 const isRootItself = (userName: string | undefined, { caller }: IamCall): boolean =>
   userName === undefined && caller.type === 'Root';
 
-/** Returns `userName`, by default the caller's name. Throws ValidationError if that is needed and there is none. */
+/**
+ * Returns `userName`, by default the caller's name. Throws ValidationError if that is needed and there is
+ * none.
+ */
 function callersName(userName: string | undefined, { caller }: IamCall): string {
   if (userName !== undefined) return userName;
   if (caller.type === 'IAMUser') return caller.arn.slice(caller.arn.lastIndexOf('/') + 1);

@@ -1,7 +1,7 @@
 /**
- * Verifies certificate chains of attestation documents (RFC 5280, section 6.1). Only the subset that these chains need
- * is implemented: every signature is ECDSA with P-384 and SHA-384, and there are no policies, name constraints or
- * revocation lists.
+ * Verifies certificate chains of attestation documents (RFC 5280, section 6.1). Only the subset that these
+ * chains need is implemented: every signature is ECDSA with P-384 and SHA-384, and there are no policies,
+ * name constraints or revocation lists.
  */
 import { type KeyObject, verify, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -25,8 +25,8 @@ interface Link {
 }
 
 /**
- * Verifies a chain and returns the public key of its last certificate. `chain` is in DER and begins with its root,
- * which must be one of `roots`. `time` is in milliseconds. Rejects with InvalidDocument.
+ * Verifies a chain and returns the public key of its last certificate. `chain` is in DER and begins with its
+ * root, which must be one of `roots`. `time` is in milliseconds. Rejects with InvalidDocument.
  */
 export async function verifyChain(
   chain: readonly Uint8Array[],
@@ -79,8 +79,8 @@ function parseLink(der: Uint8Array): Link {
 }
 
 /**
- * Throws InvalidDocument unless a certificate is valid at `time` and may have its position in the chain. `below` is the
- * number of certificates that follow it.
+ * Throws InvalidDocument unless a certificate is valid at `time` and may have its position in the chain.
+ * `below` is the number of certificates that follow it.
  */
 function requireUsable({ certificate, parsed, usage, constraints }: Link, below: number, time: number): void {
   if (time < certificate.validFromDate.getTime() || time > certificate.validToDate.getTime())

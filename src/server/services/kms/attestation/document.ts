@@ -1,7 +1,7 @@
 /**
- * Attestation documents of Nitro Enclaves and NitroTPM: CBOR, signed as COSE_Sign1 (RFC 9052, section 4.2). Source of
- * the members and their bounds: Nitro Enclaves user guide, "Verifying the root of trust"; EC2 user guide, "Validate a
- * NitroTPM Attestation Document".
+ * Attestation documents of Nitro Enclaves and NitroTPM: CBOR, signed as COSE_Sign1 (RFC 9052, section 4.2).
+ * Source of the members and their bounds: Nitro Enclaves user guide, "Verifying the root of trust"; EC2 user
+ * guide, "Validate a NitroTPM Attestation Document".
  */
 import { decode, encode } from 'cborg';
 

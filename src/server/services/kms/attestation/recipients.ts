@@ -37,7 +37,10 @@ export class Recipients {
     this.#roots = found.map((pem) => new X509Certificate(pem));
   }
 
-  /** Rejects with ValidationException unless the document is valid under a trusted root at the time of the call. */
+  /**
+   * Rejects with ValidationException unless the document is valid under a trusted root at the time of the
+   * call.
+   */
   verify(info: RecipientInfo, call: Asking): Promise<Recipient> {
     const known = this.#known.get(info);
     if (known !== undefined) return known;
@@ -87,8 +90,8 @@ const hexadecimal = (bytes: Uint8Array): string => Buffer.from(bytes).toString('
 const SHOWN_REGISTERS: readonly number[] = [0, 1, 2, 3, 4, 8];
 
 /**
- * Describes a recipient as CloudTrail does, with the registers in Base64 (KMS developer guide, "Monitoring attested
- * requests").
+ * Describes a recipient as CloudTrail does, with the registers in Base64 (KMS developer guide, "Monitoring
+ * attested requests").
  */
 export function recipientInEvent({ moduleId, platform, pcrs }: AttestationDocument): JsonObject {
   const nameOf = (number: number): string => {

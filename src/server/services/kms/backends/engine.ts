@@ -1,4 +1,7 @@
-/** The backend for origins AWS_KMS and EXTERNAL, whose material is stored as tokens that only the engine opens. */
+/**
+ * The backend for origins AWS_KMS and EXTERNAL, whose material is stored as tokens that only the engine
+ * opens.
+ */
 import { PARTITION } from '../../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
 import type { Engine, MessageName } from '../../../../keys/engine/protocol/messages.ts';
@@ -11,7 +14,10 @@ import type {
 } from '../backend.ts';
 import type { KeyRecord } from '../key.ts';
 
-/** Returns the binding of key material. For a multi-Region key it names no Region, so that replicas can use it. */
+/**
+ * Returns the binding of key material. For a multi-Region key it names no Region, so that replicas can use
+ * it.
+ */
 export function materialBinding(
   key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
   materialId: string,
@@ -29,7 +35,10 @@ export function materialBinding(
   };
 }
 
-/** Creates the generator of key material. Its `create` works only for keys of origin AWS_KMS or EXTERNAL_KEY_STORE. */
+/**
+ * Creates the generator of key material. Its `create` works only for keys of origin AWS_KMS or
+ * EXTERNAL_KEY_STORE.
+ */
 export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
   async create(key) {
     const binding = encodeBinding(materialBinding(key, ''));
@@ -47,7 +56,10 @@ export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
   },
 });
 
-/** Creates the backend that forwards each use to the engine, and returns its session and counter for the journal. */
+/**
+ * Creates the backend that forwards each use to the engine, and returns its session and counter for the
+ * journal.
+ */
 export function engineBackend(engine: Engine): KeyBackend<TokenMaterial> {
   const used = (name: MessageName, material: TokenMaterial, counter: number) => ({
     keyArn: material.keyArn,

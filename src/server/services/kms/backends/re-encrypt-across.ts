@@ -2,7 +2,10 @@ import type { DecryptionRequest, EncryptionRequest, KeyBackend, UseCause } from 
 
 type Uses<Handle> = Pick<KeyBackend<Handle>, 'use'>;
 
-/** Re-encrypts between keys held in different places. The plaintext passes through this process and is then erased. */
+/**
+ * Re-encrypts between keys held in different places. The plaintext passes through this process and is then
+ * erased.
+ */
 export async function reEncryptAcrossBackends<Source, Destination>(
   from: Uses<Source>,
   to: Uses<Destination>,

@@ -6,7 +6,9 @@ import { arnOf } from '../key.ts';
 import { withoutDeletion } from '../rules/deletion.ts';
 import { withState } from '../rules/imported-material.ts';
 
-/** KMS API reference, "CancelKeyDeletion". The key becomes Disabled, or PendingImport if it lacks material. */
+/**
+ * KMS API reference, "CancelKeyDeletion". The key becomes Disabled, or PendingImport if it lacks material.
+ */
 export const cancelKeyDeletion = onKey('CancelKeyDeletion', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -72,7 +72,9 @@ interface StoreRequest {
   readonly password: string;
 }
 
-/** Makes retries idempotent: finds a store that an identical request created and that was not connected since. */
+/**
+ * Makes retries idempotent: finds a store that an identical request created and that was not connected since.
+ */
 async function sameStore(
   asked: StoreRequest,
   stores: readonly KeyStoreRecord[],

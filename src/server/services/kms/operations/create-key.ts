@@ -107,7 +107,9 @@ async function buildKey(
 const specOf = ({ KeySpec, CustomerMasterKeySpec }: CreateKeyRequest): KeySpec =>
   KeySpec ?? CustomerMasterKeySpec ?? 'SYMMETRIC_DEFAULT';
 
-/** Values that AWS refuses get its error. Values that are not supported yet get UnsupportedOperationException. */
+/**
+ * Values that AWS refuses get its error. Values that are not supported yet get UnsupportedOperationException.
+ */
 function requireSupportedKind(input: CreateKeyRequest): KeyKind {
   if (input.KeySpec !== undefined && input.CustomerMasterKeySpec !== undefined)
     throw validationError(

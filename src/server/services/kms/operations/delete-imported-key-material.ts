@@ -12,7 +12,10 @@ import { removeMaterial } from '../remove-material.ts';
 /** The delay of the timer that erases the material if the process dies right after deleting it. */
 const ERASE_LATER_MS = 30_000;
 
-/** KMS API reference, "DeleteImportedKeyMaterial". If the material is not present, the call succeeds without effect. */
+/**
+ * KMS API reference, "DeleteImportedKeyMaterial". If the material is not present, the call succeeds without
+ * effect.
+ */
 export const deleteImportedKeyMaterial = onKey('DeleteImportedKeyMaterial', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -6,7 +6,10 @@ import type { AnyKeyStore } from '../key-store.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
 import { isSameCertificate } from '../rules/key-stores.ts';
 
-/** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
+/**
+ * KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is
+ * named.
+ */
 export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
   readOnly: true,
   audit: ['CustomKeyStoreId', 'CustomKeyStoreName', 'Limit', 'Marker'],
@@ -32,7 +35,10 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
   },
 });
 
-/** Adds what the row does not follow: the cluster's present CA, and an expiry, which a renewal ends without a new connect. */
+/**
+ * Adds what the row does not follow: the cluster's present CA, and an expiry, which a renewal ends without a
+ * new connect.
+ */
 async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
   if (store.type !== 'AWS_CLOUDHSM') return store;
   const { trustAnchor, hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};

@@ -2,7 +2,9 @@ import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyPairUnder } from '../rules/data-key.ts';
 
-/** KMS API reference, "GenerateDataKeyPairWithoutPlaintext": the private key leaves the engine only encrypted. */
+/**
+ * KMS API reference, "GenerateDataKeyPairWithoutPlaintext": the private key leaves the engine only encrypted.
+ */
 export const generateDataKeyPairWithoutPlaintext = onKey('GenerateDataKeyPairWithoutPlaintext', {
   key: 'KeyId',
   forms: 'any',

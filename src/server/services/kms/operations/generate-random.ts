@@ -3,7 +3,9 @@ import { onAccount } from '../handler.ts';
 import { connectedStore } from '../rules/key-stores.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
-/** KMS API reference, "GenerateRandom". Returns 1 to 1,024 bytes, from an HSM if a custom key store is named. */
+/**
+ * KMS API reference, "GenerateRandom". Returns 1 to 1,024 bytes, from an HSM if a custom key store is named.
+ */
 export const generateRandom = onAccount('GenerateRandom', {
   readOnly: true,
   audit: ['NumberOfBytes', 'CustomKeyStoreId'],

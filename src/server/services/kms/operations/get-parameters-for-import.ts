@@ -2,7 +2,10 @@ import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { requireWrapping } from '../rules/import.ts';
 
-/** KMS API reference, "GetParametersForImport". Each call generates a new key pair and returns only its public key. */
+/**
+ * KMS API reference, "GetParametersForImport". Each call generates a new key pair and returns only its public
+ * key.
+ */
 export const getParametersForImport = onKey('GetParametersForImport', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -18,8 +18,8 @@ import { expectedMaterial, importMaterial, requireValidTo } from '../rules/impor
 import { isPermanent, withMaterial } from '../rules/imported-material.ts';
 
 /**
- * KMS API reference, "ImportKeyMaterial". The wrapped material is never stored. A successful import consumes the import
- * key; a failed one changes nothing.
+ * KMS API reference, "ImportKeyMaterial". The wrapped material is never stored. A successful import consumes
+ * the import key; a failed one changes nothing.
  */
 export const importKeyMaterial = onKey('ImportKeyMaterial', {
   key: 'KeyId',

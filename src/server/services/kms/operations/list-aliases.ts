@@ -14,8 +14,8 @@ const PREDEFINED: readonly AliasName[] = predefinedAliases.map((alias) =>
 );
 
 /**
- * KMS API reference, "ListAliases": sorted by name. Aliases of AWS managed keys are listed before their keys exist,
- * without a target.
+ * KMS API reference, "ListAliases": sorted by name. Aliases of AWS managed keys are listed before their keys
+ * exist, without a target.
  */
 export const listAliases = custom('ListAliases', {
   readOnly: true,

@@ -8,8 +8,8 @@ import { page } from '../responses/paging.ts';
 import { isServiceName, requirePrincipal } from '../rules/grants.ts';
 
 /**
- * KMS API reference, "ListRetirableGrants". The principal belongs to the caller's account; the keys can be in any
- * account.
+ * KMS API reference, "ListRetirableGrants". The principal belongs to the caller's account; the keys can be in
+ * any account.
  */
 export const listRetirableGrants = custom('ListRetirableGrants', {
   readOnly: true,
@@ -27,7 +27,8 @@ export const listRetirableGrants = custom('ListRetirableGrants', {
   async run(input, { account, region }, _found, kms) {
     const { RetiringPrincipal: arn, RetiringServicePrincipal: service = '' } = input;
     const retirer = arn === undefined ? service : await requirePrincipal(arn, kms);
-    // A service can retire grants in every account, but the caller may see only those on its own account's keys.
+    // A service can retire grants in every account, but the caller may see only those on its own account's
+    // keys.
     const owner = arn === undefined || isServiceName(arn) ? account : undefined;
     const { items, ...rest } = await page(
       `grants that ${arn ?? service} can retire`,

@@ -6,7 +6,10 @@ import { arnOf } from '../key.ts';
 import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
-/** KMS API reference, "PutKeyPolicy". The condition `call.replaces` is Lockholm's own: docs/internals/decisions/console.md. */
+/**
+ * KMS API reference, "PutKeyPolicy". The condition `call.replaces` is Lockholm's own:
+ * docs/internals/decisions/console.md.
+ */
 export const putKeyPolicy = onKey('PutKeyPolicy', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -22,8 +22,8 @@ interface Both {
 }
 
 /**
- * KMS API reference, "ReEncrypt". Both keys are authorised separately. The plaintext passes through the front only if
- * the keys are in different backends or key stores.
+ * KMS API reference, "ReEncrypt". Both keys are authorised separately. The plaintext passes through the front
+ * only if the keys are in different backends or key stores.
  */
 export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
   action: 'kms:ReEncryptFrom',

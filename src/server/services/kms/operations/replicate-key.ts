@@ -25,8 +25,8 @@ interface Replication {
 }
 
 /**
- * KMS API reference, "ReplicateKey". The caller needs kms:ReplicateKey on the primary key, and kms:CreateKey in the
- * replica's Region.
+ * KMS API reference, "ReplicateKey". The caller needs kms:ReplicateKey on the primary key, and kms:CreateKey
+ * in the replica's Region.
  */
 export const replicateKey = custom('ReplicateKey', {
   readOnly: false,
@@ -100,7 +100,9 @@ function requirePrimary({ value: key }: StoredKey): void {
   if (isReplica(key)) throw unsupported(`${arnOf(key)} is not a multi-region primary key.`);
 }
 
-/** Reports the state Creating, because AWS responds before a replica is ready. Here the next call can use it. */
+/**
+ * Reports the state Creating, because AWS responds before a replica is ready. Here the next call can use it.
+ */
 function asCreating(replica: KeyRecord, time: number): KeyMetadata {
   const { CurrentKeyMaterialId: _, ...metadata } = keyMetadata({ value: replica }, time);
   return { ...metadata, KeyState: 'Creating', Enabled: false };

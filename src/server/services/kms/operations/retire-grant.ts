@@ -16,9 +16,9 @@ interface Found {
 }
 
 /**
- * KMS API reference, "RetireGrant". It is allowed for the retiring principal, a grantee that was granted RetireGrant,
- * and the accounts of the key and of the grant's creator, which can delegate it by their policies. The key's policy is
- * ignored.
+ * KMS API reference, "RetireGrant". It is allowed for the retiring principal, a grantee that was granted
+ * RetireGrant, and the accounts of the key and of the grant's creator, which can delegate it by their
+ * policies. The key's policy is ignored.
  */
 export const retireGrant = custom('RetireGrant', {
   readOnly: false,

@@ -4,8 +4,8 @@ import { relatedArns } from '../related-keys.ts';
 import { requireOnDemandRotationLeft, rotateMaterial, rotateToPendingMaterial } from '../rules/rotation.ts';
 
 /**
- * KMS API reference, "RotateKeyOnDemand". Does not move the automatic schedule. A key with imported material switches
- * to the material that is pending rotation.
+ * KMS API reference, "RotateKeyOnDemand". Does not move the automatic schedule. A key with imported material
+ * switches to the material that is pending rotation.
  */
 export const rotateKeyOnDemand = onKey('RotateKeyOnDemand', {
   key: 'KeyId',

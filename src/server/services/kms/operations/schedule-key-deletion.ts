@@ -6,8 +6,8 @@ import { arnOf } from '../key.ts';
 import { deletionTimer, WINDOW_DAYS, withScheduledDeletion } from '../rules/deletion.ts';
 
 /**
- * KMS API reference, "ScheduleKeyDeletion". The model allows 1 to 365 days, the service 7 to 30. For a primary key, the
- * waiting period begins when its last replica is deleted.
+ * KMS API reference, "ScheduleKeyDeletion". The model allows 1 to 365 days, the service 7 to 30. For a
+ * primary key, the waiting period begins when its last replica is deleted.
  */
 export const scheduleKeyDeletion = onKey('ScheduleKeyDeletion', {
   key: 'KeyId',

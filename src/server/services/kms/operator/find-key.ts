@@ -9,8 +9,8 @@ import type { StoredKey } from '../keys.ts';
 import type { Kms } from '../kms.ts';
 
 /**
- * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to none. Rejects
- * with NotFoundException, or with ValidationException if the name is ambiguous.
+ * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to
+ * none. Rejects with NotFoundException, or with ValidationException if the name is ambiguous.
  */
 export async function findNamedKey(name: string, { rows }: Pick<Kms, 'rows'>): Promise<StoredKey> {
   const targets = new Set<string>();

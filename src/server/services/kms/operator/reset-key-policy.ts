@@ -9,8 +9,8 @@ import { defaultKeyPolicy } from '../rules/key-policy.ts';
 import { findNamedKey } from './find-key.ts';
 
 /**
- * Restores the default policy of a key if no principal can change its policy unconditionally. The event is committed
- * with the change, and journalled under the account that owns the key.
+ * Restores the default policy of a key if no principal can change its policy unconditionally. The event is
+ * committed with the change, and journalled under the account that owns the key.
  */
 export const resetKeyPolicy = (kms: Kms) =>
   operatorOperation({

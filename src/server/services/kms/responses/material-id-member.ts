@@ -1,7 +1,7 @@
 /**
- * Responses include a key material id only if the key can rotate and KMS holds its material. AWS has none for keys in
- * custom key stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so theirs appear only in the journal and
- * in ciphertexts.
+ * Responses include a key material id only if the key can rotate and KMS holds its material. AWS has none for
+ * keys in custom key stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so theirs appear only
+ * in the journal and in ciphertexts.
  */
 import { keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeyRecord } from '../key.ts';

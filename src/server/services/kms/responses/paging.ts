@@ -1,6 +1,7 @@
 /**
- * Pagination with Limit, Marker, Truncated and NextMarker. A marker names its listing and the last item returned, and
- * holds no secret. A malformed marker, or one from another listing, causes InvalidMarkerException.
+ * Pagination with Limit, Marker, Truncated and NextMarker. A marker names its listing and the last item
+ * returned, and holds no secret. A malformed marker, or one from another listing, causes
+ * InvalidMarkerException.
  */
 
 import { isPageKey, makePageToken, parsePageToken, takePage } from '../../../../base/aws/paging.ts';
@@ -21,7 +22,10 @@ export interface Page<T> {
 export const listingIn = ({ account, region }: AccountRegion, what: string): string =>
   `${what} of ${account} in ${region}`;
 
-/** Returns one page. It fetches one extra item to detect whether more follow. `keyOf` returns an item's sort key. */
+/**
+ * Returns one page. It fetches one extra item to detect whether more follow. `keyOf` returns an item's sort
+ * key.
+ */
 export async function page<T>(
   listing: string,
   request: PageRequest,
@@ -37,8 +41,8 @@ export async function page<T>(
 }
 
 /**
- * Returns one page of an in-memory list, which MUST be sorted by `keyOf`. The next page begins after the last item
- * returned, even if that item was deleted meanwhile.
+ * Returns one page of an in-memory list, which MUST be sorted by `keyOf`. The next page begins after the last
+ * item returned, even if that item was deleted meanwhile.
  */
 export function pageOf<T>(
   list: readonly T[],

@@ -7,7 +7,10 @@ import type { Kms, KmsCall } from '../kms.ts';
 import type { KeyTarget } from './condition-values.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
-/** The alias whose key was authorised. A second read could find the alias on a key that the caller may not affect. */
+/**
+ * The alias whose key was authorised. A second read could find the alias on a key that the caller may not
+ * affect.
+ */
 const authorisedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
 
 /** Parses the name of a new alias. Throws if it is malformed or reserved for AWS managed keys. */
@@ -19,7 +22,10 @@ export function newAliasName(text: string): AliasName {
   return name;
 }
 
-/** Returns the alias that `aliasedKeyTargets` read. Throws if it does not exist or is reserved for AWS managed keys. */
+/**
+ * Returns the alias that `aliasedKeyTargets` read. Throws if it does not exist or is reserved for AWS managed
+ * keys.
+ */
 export function requireCustomerAlias(text: string, call: KmsCall): StoredAlias {
   requirePrefix(text);
   const name = parseAliasName(text);
@@ -44,8 +50,8 @@ export const aliasTarget = (action: string, name: string, { account, region }: K
 });
 
 /**
- * Returns the target for the key that an alias currently points to. Moving or deleting the alias affects that key's
- * users, so it needs permission on the key too.
+ * Returns the target for the key that an alias currently points to. Moving or deleting the alias affects that
+ * key's users, so it needs permission on the key too.
  */
 export async function aliasedKeyTargets(
   action: string,

@@ -11,8 +11,8 @@ const ID = '_custom_id_';
 const MATERIAL = '_custom_key_material_';
 
 /**
- * Returns the id that the request chose, or undefined for a random one. Throws AlreadyExistsException if the account
- * has a key with this id in the Region.
+ * Returns the id that the request chose, or undefined for a random one. Throws AlreadyExistsException if the
+ * account has a key with this id in the Region.
  */
 export async function chosenKeyId(
   call: KmsCall,

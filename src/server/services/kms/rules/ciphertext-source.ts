@@ -1,4 +1,7 @@
-/** The source side of Decrypt and ReEncrypt: which key and material a ciphertext names, and whether it may be used. */
+/**
+ * The source side of Decrypt and ReEncrypt: which key and material a ciphertext names, and whether it may be
+ * used.
+ */
 
 import type { DecryptRequest } from '../../../../base/aws/shapes/kms.ts';
 import { deniedOrMissing, ServiceError } from '../../../../base/errors.ts';
@@ -47,8 +50,8 @@ export interface CiphertextSource {
 }
 
 /**
- * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it; otherwise
- * KeyId is required. Rejects with InvalidCiphertextException if the header is malformed.
+ * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it;
+ * otherwise KeyId is required. Rejects with InvalidCiphertextException if the header is malformed.
  */
 export async function findCiphertextSource(
   request: SourceRequest,
@@ -82,7 +85,10 @@ export async function findCiphertextSource(
 const isSymmetric = ({ EncryptionAlgorithm: algorithm }: SourceRequest): boolean =>
   algorithm === undefined || algorithm === 'SYMMETRIC_DEFAULT';
 
-/** Resolves a KeyId that is only compared with the ciphertext's key. An invalid or unknown id counts as a mismatch. */
+/**
+ * Resolves a KeyId that is only compared with the ciphertext's key. An invalid or unknown id counts as a
+ * mismatch.
+ */
 async function findCompared(keyId: string, call: KmsCall, kms: Kms) {
   try {
     return await findNamed(keyId, call, kms);
@@ -119,7 +125,9 @@ function ciphertextToUse(request: SourceRequest): Uint8Array | undefined {
 /** The phrase that replaces the ARN of a ciphertext's key in a refusal. */
 const UNNAMED_SOURCE = 'the resource associated with this ciphertext';
 
-/** Returns the target for the ciphertext's key. A refusal does not reveal the key's ARN or whether it exists. */
+/**
+ * Returns the target for the ciphertext's key. A refusal does not reveal the key's ARN or whether it exists.
+ */
 export const sourceTarget = ({ arn, account, key, named }: CiphertextSource, action: string): KeyTarget => ({
   action,
   resource: arn,
@@ -131,7 +139,10 @@ export const sourceTarget = ({ arn, account, key, named }: CiphertextSource, act
   subject: { key: key?.value, alias: named?.arn === arn ? named.alias : undefined },
 });
 
-/** Returns the ciphertext's key. Throws if it is missing, differs from the requested key, or cannot decrypt now. */
+/**
+ * Returns the ciphertext's key. Throws if it is missing, differs from the requested key, or cannot decrypt
+ * now.
+ */
 export function requireUsableKey(
   source: CiphertextSource,
   operation: 'Decrypt' | 'ReEncryptFrom',
@@ -158,8 +169,8 @@ const holders: Readonly<Record<number, MaterialHandle['backend']>> = {
 };
 
 /**
- * Returns the material that decrypts the ciphertext. Rejects with InvalidCiphertextException if the header names
- * unknown material or the wrong scheme.
+ * Returns the material that decrypts the ciphertext. Rejects with InvalidCiphertextException if the header
+ * names unknown material or the wrong scheme.
  */
 export async function requireMaterial(
   source: CiphertextSource,

@@ -1,6 +1,6 @@
 /**
- * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). The operation's row
- * maps condition keys to members of the input.
+ * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). The
+ * operation's row maps condition keys to members of the input.
  */
 
 import type { Call, ConditionValues, Target } from '../../../../base/aws/call.ts';
@@ -20,8 +20,8 @@ import { DEFAULT_ROTATION_DAYS } from './rotation.ts';
 type Input = Readonly<Record<string, Json>>;
 
 /**
- * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that describe
- * the KMS key apply to all operations.
+ * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that
+ * describe the KMS key apply to all operations.
  */
 export type ConditionKey = `kms:${
   | 'BypassPolicyLockoutSafetyCheck'
@@ -85,7 +85,10 @@ const ofKey: Readonly<Record<string, (key: KeyTraits) => ConditionValues>> = {
 };
 const keyValues = new Map(Object.entries(ofKey));
 
-/** The condition keys that are the same in every request for a key. A call on a related key can change which is primary. */
+/**
+ * The condition keys that are the same in every request for a key. A call on a related key can change which
+ * is primary.
+ */
 export const fixedKeyValues =
   (key: KeyRecord): FixedKeys =>
   (asked) => {
@@ -96,8 +99,8 @@ export const fixedKeyValues =
   };
 
 /**
- * Conditions test these values if the request omits the member (KMS developer guide, "Conditions for API operation
- * requests"). The guide's examples show that `Null` still detects two of these omissions.
+ * Conditions test these values if the request omits the member (KMS developer guide, "Conditions for API
+ * operation requests"). The guide's examples show that `Null` still detects two of these omissions.
  */
 const defaults: ReadonlyMap<string, ConditionValues> = new Map([
   ['kms:bypasspolicylockoutsafetycheck', omitted('false')],
@@ -120,7 +123,10 @@ export interface ConditionSource {
   readonly constraints?: GrantConstraints | undefined;
 }
 
-/** Returns the look-up function for lower-case condition keys. The subject is empty for operations without a key. */
+/**
+ * Returns the look-up function for lower-case condition keys. The subject is empty for operations without a
+ * key.
+ */
 export function conditionValues(
   conditions: ConditionMembers = {},
   input: Input,
@@ -168,8 +174,8 @@ export function conditionValues(
 }
 
 /**
- * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant and RetireGrant
- * they come from the grant's constraints.
+ * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant and
+ * RetireGrant they come from the grant's constraints.
  */
 function encryptionContext(
   input: Input,
@@ -182,7 +188,10 @@ function encryptionContext(
     : ((input[member] ?? {}) as EncryptionContext);
 }
 
-/** Returns the values of `kms:GrantConstraintType`. An empty subset is omitted, because it matches every context. */
+/**
+ * Returns the values of `kms:GrantConstraintType`. An empty subset is omitted, because it matches every
+ * context.
+ */
 function constraintTypes(constraints: GrantConstraints): ConditionValues {
   const { EncryptionContextEquals, EncryptionContextSubset } = constraints;
   const types = [
@@ -193,8 +202,8 @@ function constraintTypes(constraints: GrantConstraints): ConditionValues {
 }
 
 /**
- * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. A use from
- * before tracking began may not be the last one.
+ * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. A use
+ * from before tracking began may not be the last one.
  */
 async function idleDays(key: KeyRecord, now: number, { lastUsage }: Kms): Promise<ConditionValues> {
   const { last, trackingStart } = await lastUsage(arnOf(key));

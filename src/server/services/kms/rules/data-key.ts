@@ -29,7 +29,10 @@ export function requireOneLength({ KeySpec: spec, NumberOfBytes: bytes }: DataKe
     throw validationError('Please specify either number of bytes or key spec.');
 }
 
-/** Generates a data key and encrypts it under `key`. Rejects with InvalidKeyUsageException if `key` is asymmetric. */
+/**
+ * Generates a data key and encrypts it under `key`. Rejects with InvalidKeyUsageException if `key` is
+ * asymmetric.
+ */
 export async function generateDataKeyUnder(
   key: KeyRecord,
   input: DataKeyRequest,

@@ -9,8 +9,8 @@ import type { Timers } from '../timers.ts';
 export const WINDOW_DAYS = { min: 7, max: 30 } as const;
 
 /**
- * Returns the key with its deletion scheduled `deletionWindow` days after `time` (milliseconds since the epoch). A
- * primary key first waits for the deletion of its replicas.
+ * Returns the key with its deletion scheduled `deletionWindow` days after `time` (milliseconds since the
+ * epoch). A primary key first waits for the deletion of its replicas.
  */
 export function withScheduledDeletion(key: KeyRecord, deletionWindow: number, time: number): KeyRecord {
   const kept = withoutDeletion(key);
@@ -24,6 +24,8 @@ export function withoutDeletion({ deletionDate: _, deletionWindow: __, ...kept }
   return kept;
 }
 
-/** Returns the change that schedules the key's destruction, or an empty one if it has no deletion date yet. */
+/**
+ * Returns the change that schedules the key's destruction, or an empty one if it has no deletion date yet.
+ */
 export const deletionTimer = (key: KeyRecord, timers: Timers): RowsChange =>
   key.deletionDate === undefined ? {} : timers.destroyAt(key, key.deletionDate);

@@ -1,6 +1,6 @@
 /**
- * How a key encrypts: SYMMETRIC_DEFAULT binds an encryption context, RSAES-OAEP has none and takes short plaintexts
- * (KMS API reference, "Encrypt").
+ * How a key encrypts: SYMMETRIC_DEFAULT binds an encryption context, RSAES-OAEP has none and takes short
+ * plaintexts (KMS API reference, "Encrypt").
  */
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { keySpecs } from '../../../../base/aws/key-specs.ts';
@@ -19,7 +19,9 @@ interface Wanted {
   readonly context: EncryptionContext | undefined;
 }
 
-/** Builds the backend request for a new ciphertext. Throws ValidationException if the context is not allowed. */
+/**
+ * Builds the backend request for a new ciphertext. Throws ValidationException if the context is not allowed.
+ */
 export function encryptionRequest({ algorithm, context }: Wanted): EncryptionRequest {
   if (algorithm === SYMMETRIC) return { use: 'encrypt', context: encodeNewContext(context) };
   requireNoContext(context);
@@ -27,7 +29,8 @@ export function encryptionRequest({ algorithm, context }: Wanted): EncryptionReq
 }
 
 /**
- * Builds the backend request to decrypt; `check` marks a dry run. Throws ValidationException for RSA with a context.
+ * Builds the backend request to decrypt; `check` marks a dry run. Throws ValidationException for RSA with a
+ * context.
  */
 export function decryptionRequest(
   { algorithm, context }: Wanted,
@@ -62,7 +65,10 @@ export function requirePlaintextSize(
   if (max !== undefined && length > max) throw tooLong(key, algorithm, max);
 }
 
-/** Converts the engine's refusal of a ReEncrypt into the size error. Only the engine can check the plaintext's size. */
+/**
+ * Converts the engine's refusal of a ReEncrypt into the size error. Only the engine can check the plaintext's
+ * size.
+ */
 export async function explainSizeLimit<T>(
   work: Promise<T>,
   key: KeyRecord,

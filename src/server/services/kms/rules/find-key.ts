@@ -18,8 +18,8 @@ export interface FoundKey {
 }
 
 /**
- * Operations that AWS allows on another account's key (KMS developer guide, "Allowing users in other accounts to use a
- * KMS key"). For all others a foreign key is not even looked up.
+ * Operations that AWS allows on another account's key (KMS developer guide, "Allowing users in other accounts
+ * to use a KMS key"). For all others a foreign key is not even looked up.
  */
 const acrossAccounts: ReadonlySet<string> = new Set([
   'Encrypt',
@@ -57,8 +57,8 @@ export const keyNotFound = (name: KeyName): ServiceError =>
   name.kind === 'alias' ? aliasNotFound(name.arn) : keyDoesNotExist(name.arn);
 
 /**
- * Resolves a KeyId. Fails with NotFoundException for a missing key of the caller's account. A missing key of another
- * account is left for the authoriser to refuse.
+ * Resolves a KeyId. Fails with NotFoundException for a missing key of the caller's account. A missing key of
+ * another account is left for the authoriser to refuse.
  */
 export function findKey(text: string, forms: KeyForms, call: KmsCall, kms: Kms): MaybePromise<FoundKey> {
   const name = parseKeyName(text, call, forms);
@@ -82,14 +82,17 @@ async function findLater(
 }
 
 /**
- * As on AWS, the key behind `alias/aws/<service>` is created when a request first names it, even if that request fails.
+ * As on AWS, the key behind `alias/aws/<service>` is created when a request first names it, even if that
+ * request fails.
  */
 function makeManagedKey(name: KeyName, kms: Kms): MaybePromise<StoredKey | undefined> {
   const service = name.kind === 'alias' ? managedServiceOf(name.alias) : undefined;
   return service && managedKey(service, name.accountRegion, kms);
 }
 
-/** Returns the target for a key. For another account's key, the refusal is the same whether or not it exists. */
+/**
+ * Returns the target for a key. For another account's key, the refusal is the same whether or not it exists.
+ */
 export const keyTarget = (
   { name, key }: FoundKey,
   action: string,

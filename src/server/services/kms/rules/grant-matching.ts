@@ -1,6 +1,6 @@
 /**
- * Decides whether a grant allows a request (KMS developer guide, "Grants in AWS KMS"). Grants are consulted only if no
- * policy allows the request.
+ * Decides whether a grant allows a request (KMS developer guide, "Grants in AWS KMS"). Grants are consulted
+ * only if no policy allows the request.
  */
 
 import type { Caller, GrantMatch, Target } from '../../../../base/aws/call.ts';
@@ -27,8 +27,8 @@ interface Use {
 }
 
 /**
- * Returns a target's `matchGrant`, or nothing if the key has no grants. `conditions` comes from the operation's row,
- * and locates the encryption context in the input.
+ * Returns a target's `matchGrant`, or nothing if the key has no grants. `conditions` comes from the
+ * operation's row, and locates the encryption context in the input.
  */
 export function grantCheckFor(
   action: string,
@@ -56,7 +56,8 @@ const childIn = ({ Operations, Constraints }: Input): Use['child'] => ({
 });
 
 /**
- * Returns which principal has a matching grant. Tries the caller, then its session's role or user, then its account.
+ * Returns which principal has a matching grant. Tries the caller, then its session's role or user, then its
+ * account.
  */
 function findGrant(
   { principalId, session, account }: Caller,
@@ -107,7 +108,10 @@ function meetsConstraints(
   );
 }
 
-/** Returns whether the child's constraints allow nothing beyond the parent's, so that delegation cannot escalate. */
+/**
+ * Returns whether the child's constraints allow nothing beyond the parent's, so that delegation cannot
+ * escalate.
+ */
 function isAsStrict(child: GrantConstraints = {}, parent: GrantConstraints): boolean {
   if (parent.SourceArn !== undefined && child.SourceArn !== parent.SourceArn) return false;
   const { EncryptionContextEquals: equals, EncryptionContextSubset: subset } = child;

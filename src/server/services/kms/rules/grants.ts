@@ -57,7 +57,8 @@ export function requireValidGrant(input: CreateGrantRequest): void {
 }
 
 /**
- * Throws ValidationException if the key does not support a grant's operations or constraints, or these are too large.
+ * Throws ValidationException if the key does not support a grant's operations or constraints, or these are
+ * too large.
  */
 export function requireCompatibleKey({ Operations, Constraints }: CreateGrantRequest, key: KeyRecord): void {
   const suiting = [...ofEveryKey, ...(isSymmetric(key) ? ofSymmetricKeys : ofUsage[key.usage])];
@@ -89,7 +90,10 @@ function contextsOf({ EncryptionContextEquals, EncryptionContextSubset }: GrantC
 /** GranteePrincipal and RetiringPrincipal accept the name of a service in place of an ARN. */
 export const isServiceName = (name = ''): boolean => parseServicePrincipal(name) !== undefined;
 
-/** Returns the unique id of the principal that an ARN names, or the name of a service. Throws InvalidArnException. */
+/**
+ * Returns the unique id of the principal that an ARN names, or the name of a service. Throws
+ * InvalidArnException.
+ */
 export async function requirePrincipal(arn: string, { principals }: Kms): Promise<string> {
   const id = isServiceName(arn) ? arn : await principals.idOf(arn);
   if (id === undefined) throw invalidArn(`ARN does not refer to a valid principal: ${arn}`);
@@ -97,8 +101,8 @@ export async function requirePrincipal(arn: string, { principals }: Kms): Promis
 }
 
 /**
- * Derives a grant's id. A named grant's id depends only on its content, so it stays the same after a revocation. An
- * unnamed grant gets a unique id from the call's event id.
+ * Derives a grant's id. A named grant's id depends only on its content, so it stays the same after a
+ * revocation. An unnamed grant gets a unique id from the call's event id.
  */
 export function grantId(key: KeyRecord, grant: Omit<GrantRecord, 'id' | 'created'>, eventId: string): string {
   const content = grant.name === '' ? { eventId } : { arn: arnOf(key), ...grant };
@@ -106,8 +110,8 @@ export function grantId(key: KeyRecord, grant: Omit<GrantRecord, 'id' | 'created
 }
 
 /**
- * Creates a grant token, which only identifies its grant and is not a secret. Grants take effect as soon as CreateGrant
- * returns, so a token confers no access, and RetireGrant is authorised separately.
+ * Creates a grant token, which only identifies its grant and is not a secret. Grants take effect as soon as
+ * CreateGrant returns, so a token confers no access, and RetireGrant is authorised separately.
  */
 export const grantToken = (key: KeyRecord, id: string, requestId: string): string =>
   Buffer.from(JSON.stringify([arnOf(key), id, requestId])).toString('base64');

@@ -42,8 +42,8 @@ export function requireWrapping(input: GetParametersForImportRequest): Wrapping 
 }
 
 /**
- * Returns the expiry, or undefined if the material never expires. Throws ValidationException if ValidTo contradicts
- * ExpirationModel or is not within the next 365 days.
+ * Returns the expiry, or undefined if the material never expires. Throws ValidationException if ValidTo
+ * contradicts ExpirationModel or is not within the next 365 days.
  */
 export function requireValidTo(
   { ExpirationModel: model = 'KEY_MATERIAL_EXPIRES', ValidTo: validTo }: ImportKeyMaterialRequest,
@@ -69,7 +69,9 @@ export interface Expected {
   readonly existing: boolean;
 }
 
-/** Determines which material the import may supply. Throws if the key cannot accept the requested ImportType. */
+/**
+ * Determines which material the import may supply. Throws if the key cannot accept the requested ImportType.
+ */
 export function expectedMaterial(input: ImportKeyMaterialRequest, key: KeyRecord): Expected {
   const known = key.materials.map(({ id }) => id);
   const existing = (input.ImportType ?? defaultType(known)) === 'EXISTING_KEY_MATERIAL';

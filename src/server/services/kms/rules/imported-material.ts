@@ -1,9 +1,9 @@
 /**
- * Imported key material in a key (KMS developer guide, "Importing key material"): a key can be used as long as all
- * material that is permanently associated with it is present.
+ * Imported key material in a key (KMS developer guide, "Importing key material"): a key can be used as long
+ * as all material that is permanently associated with it is present.
  *
- * Material is unusable from the moment it expires, even if it is not erased yet. Timers may be suspended while the
- * clock is untrusted, and that must not extend the material's life.
+ * Material is unusable from the moment it expires, even if it is not erased yet. Timers may be suspended
+ * while the clock is untrusted, and that must not extend the material's life.
  */
 import type { MaterialId } from '../../../../base/ids.ts';
 import {
@@ -38,8 +38,8 @@ const hasAllMaterial = ({ materials }: Pick<KeyRecord, 'materials'>, time: numbe
   materials.every((each) => !isPermanent(each) || isUsableMaterial(each, time));
 
 /**
- * Returns the key's state at `time` (milliseconds since the epoch), allowing for missing or expired material. `stateOf`
- * in key-states.ts also considers the custom key store.
+ * Returns the key's state at `time` (milliseconds since the epoch), allowing for missing or expired material.
+ * `stateOf` in key-states.ts also considers the custom key store.
  */
 export function importedState(key: KeyRecord, time: number): StoredKeyState {
   if (key.origin !== 'EXTERNAL' || isToBeDeleted(key) || hasAllMaterial(key, time)) return key.state;
@@ -53,8 +53,9 @@ export function withState(key: KeyRecord, state: Exclude<StoredKeyState, 'Pendin
 }
 
 /**
- * Returns the key after a material was deleted or expired. The material stays listed, awaiting reimport. Material that
- * was pending rotation is dropped instead, except that a replica lists it as long as its primary key does.
+ * Returns the key after a material was deleted or expired. The material stays listed, awaiting reimport.
+ * Material that was pending rotation is dropped instead, except that a replica lists it as long as its
+ * primary key does.
  */
 export function withoutMaterial(key: KeyRecord, id: MaterialId): KeyRecord {
   const materials = key.materials.flatMap((each) => {
@@ -71,7 +72,10 @@ const absent = (imported: ImportedMaterial | undefined): ImportedMaterial => ({
   ...(imported?.description === undefined ? {} : { description: imported.description }),
 });
 
-/** Returns the key after an import. New material becomes current if it is the first, and otherwise pending rotation. */
+/**
+ * Returns the key after an import. New material becomes current if it is the first, and otherwise pending
+ * rotation.
+ */
 export function withMaterial(
   key: KeyRecord,
   id: MaterialId,

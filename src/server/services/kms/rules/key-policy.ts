@@ -1,4 +1,6 @@
-/** Default key policies, and the checks of a new policy: size, syntax, and that the caller is not locked out. */
+/**
+ * Default key policies, and the checks of a new policy: size, syntax, and that the caller is not locked out.
+ */
 import type { Target } from '../../../../base/aws/call.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { type AccountId, rootArn } from '../../../../base/ids.ts';
@@ -32,7 +34,10 @@ export function defaultKeyPolicy(account: AccountId): string {
   );
 }
 
-/** Returns the policy of an AWS managed key: its service uses it for the account, which can only read its metadata. */
+/**
+ * Returns the policy of an AWS managed key: its service uses it for the account, which can only read its
+ * metadata.
+ */
 export function managedKeyPolicy(account: AccountId, region: string, service: ManagedService): string {
   const { id, name, via = id, usesGrants } = service;
   const use = ['kms:Encrypt', 'kms:Decrypt', 'kms:ReEncrypt*', 'kms:GenerateDataKey*', 'kms:DescribeKey'];
@@ -82,8 +87,9 @@ interface PolicyRequest {
 type PolicySubject = Pick<ConditionSource, 'key' | 'newKey'> & { readonly arn: string };
 
 /**
- * Validates the policy in a request and returns its stored form, or the default policy if there is none. Stored
- * policies are never validated again. Throws MalformedPolicyDocumentException or LimitExceededException.
+ * Validates the policy in a request and returns its stored form, or the default policy if there is none.
+ * Stored policies are never validated again. Throws MalformedPolicyDocumentException or
+ * LimitExceededException.
  */
 export async function newKeyPolicy(
   { Policy: text, BypassPolicyLockoutSafetyCheck: bypass = false }: PolicyRequest,
@@ -124,7 +130,10 @@ const SINGLE_VALUED = [
   ['aws:requesttag/', 'tag'],
 ] as const;
 
-/** `ForAllValues` is true if the key is absent (KMS developer guide, "Using set operators with condition keys"). */
+/**
+ * `ForAllValues` is true if the key is absent (KMS developer guide, "Using set operators with condition
+ * keys").
+ */
 function refuseOverlyPermissive({ statements }: PolicyDocument): void {
   for (const { operator, key } of statements.flatMap(({ conditions }) => conditions)) {
     const [, noun] = SINGLE_VALUED.find(([prefix]) => key.toLowerCase().startsWith(prefix)) ?? [];
@@ -137,8 +146,8 @@ function refuseOverlyPermissive({ statements }: PolicyDocument): void {
 }
 
 /**
- * The lockout safety check: under the new policy, the caller must be authorised for a PutKeyPolicy that is sent in the
- * same way as this call (KMS API reference, "PutKeyPolicy").
+ * The lockout safety check: under the new policy, the caller must be authorised for a PutKeyPolicy that is
+ * sent in the same way as this call (KMS API reference, "PutKeyPolicy").
  */
 async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCall, kms: Kms): Promise<void> {
   const { region } = subject.key ?? subject.newKey ?? call;
@@ -162,8 +171,8 @@ async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCa
 }
 
 /**
- * Replaces the ARNs of users and roles with unique ids, for storage. Throws MalformedPolicyDocumentException for a user
- * or role that does not exist.
+ * Replaces the ARNs of users and roles with unique ids, for storage. Throws MalformedPolicyDocumentException
+ * for a user or role that does not exist.
  */
 async function withPrincipalIds(policy: string, { principals }: Kms): Promise<string> {
   try {

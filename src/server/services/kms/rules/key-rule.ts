@@ -26,8 +26,8 @@ export interface KeyRule {
 }
 
 /**
- * Throws AWS's error for the first requirement that the key fails. `algorithm` is the requested one, or undefined if
- * the operation has none.
+ * Throws AWS's error for the first requirement that the key fails. `algorithm` is the requested one, or
+ * undefined if the operation has none.
  */
 export function requireKey(
   stored: StoredKey,

@@ -4,8 +4,8 @@ import type { KeySpec, KeyUsageType, OriginType } from '../../../../base/aws/sha
 import { unsupported, validationError } from '../errors.ts';
 
 /**
- * Returns the spec and usage of a new key. Throws ValidationException where AWS does, and UnsupportedOperationException
- * for a spec that Lockholm lacks.
+ * Returns the spec and usage of a new key. Throws ValidationException where AWS does, and
+ * UnsupportedOperationException for a spec that Lockholm lacks.
  */
 export function requireKind(spec: KeySpec, usage: KeyUsageType | undefined): KeyKind {
   if (usage === undefined && spec !== 'SYMMETRIC_DEFAULT')
@@ -20,7 +20,10 @@ export function requireKind(spec: KeySpec, usage: KeyUsageType | undefined): Key
   return kind;
 }
 
-/** Throws UnsupportedOperationException if the spec does not allow this origin, or a requested multi-Region key. */
+/**
+ * Throws UnsupportedOperationException if the spec does not allow this origin, or a requested multi-Region
+ * key.
+ */
 export function requireSpecOrigin(spec: KeySpec, origin: OriginType, multiRegion: boolean): void {
   const row: KeySpecRow = keySpecs[spec];
   if (!row.origins.includes(origin))

@@ -1,6 +1,6 @@
 /**
- * Which operation a key's state allows, and the error otherwise: the key-state table of the KMS developer guide
- * ("Key states of AWS KMS keys"), for the states that keys have here.
+ * Which operation a key's state allows, and the error otherwise: the key-state table of the KMS developer
+ * guide ("Key states of AWS KMS keys"), for the states that keys have here.
  */
 import type { ServiceError } from '../../../../base/errors.ts';
 import { disabled, invalidState, keyUnavailable } from '../errors.ts';
@@ -53,8 +53,8 @@ export type StateRuleName = keyof typeof stateRules;
 export type KeyWithStore = Pick<StoredKey, 'value' | 'store'>;
 
 /**
- * Returns the effective state at `time`, in milliseconds since the epoch. A key in a disconnected store is Unavailable,
- * unless it is pending deletion.
+ * Returns the effective state at `time`, in milliseconds since the epoch. A key in a disconnected store is
+ * Unavailable, unless it is pending deletion.
  */
 export function stateOf({ value: key, store }: KeyWithStore, time: number): KeyState {
   const state = importedState(key, time);

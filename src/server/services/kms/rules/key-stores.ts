@@ -107,8 +107,8 @@ export const tooFewHsms = (clusterId: string) =>
   );
 
 /**
- * Rejects unless the store's cluster is active or degraded, and has an HSM. HSMs that are not serving, such as locked
- * ones, are detected later by the connection attempt, and reported in the connection state.
+ * Rejects unless the store's cluster is active or degraded, and has an HSM. HSMs that are not serving, such
+ * as locked ones, are detected later by the connection attempt, and reported in the connection state.
  */
 export async function requireConnectable(store: KeyStoreRecord, clusters: HsmClusters): Promise<void> {
   const { id, state, hsms } = await findConnectable(store, clusters);

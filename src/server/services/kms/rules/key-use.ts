@@ -23,15 +23,15 @@ export async function useCurrentMaterial<N extends UseName>(
 }
 
 /**
- * Bytes of keys and values. AWS does not document its limit, which is near this. Two such contexts fit the limit on
- * values in a request, so every new ciphertext can be decrypted and re-encrypted.
+ * Bytes of keys and values. AWS does not document its limit, which is near this. Two such contexts fit the
+ * limit on values in a request, so every new ciphertext can be decrypted and re-encrypted.
  */
 const MAX_CONTEXT_BYTES = 8150;
 const INVALID_CONTEXT = 'Invalid EncryptionContext';
 
 /**
- * Encodes the context of a new ciphertext, and refuses empty values and large contexts as AWS does. Decryption still
- * accepts them, because existing ciphertexts may have them.
+ * Encodes the context of a new ciphertext, and refuses empty values and large contexts as AWS does.
+ * Decryption still accepts them, because existing ciphertexts may have them.
  */
 export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
   const encoded = canonicalContext(context);
@@ -49,8 +49,9 @@ export function throwDryRunSucceeded(): never {
 }
 
 /**
- * Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. If the
- * request's `context` is one that AWS refuses, the error says that instead, which depends on the request alone.
+ * Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. If
+ * the request's `context` is one that AWS refuses, the error says that instead, which depends on the request
+ * alone.
  */
 export async function hideDecryptionCause<T>(work: Promise<T>, context?: EncryptionContext): Promise<T> {
   try {

@@ -1,8 +1,8 @@
 import { escapeWideCharacters } from '../../../../policy/normalise.ts';
 
 /**
- * Formats a key policy for GetKeyPolicy, regardless of its original layout: statements as a list, two spaces per level,
- * lists on one line, ` : ` after names. Recorded from AWS.
+ * Formats a key policy for GetKeyPolicy, regardless of its original layout: statements as a list, two spaces
+ * per level, lists on one line, ` : ` after names. Recorded from AWS.
  */
 export function policyText(policy: string): string {
   const { Statement: statements, ...rest } = JSON.parse(policy);

@@ -1,4 +1,6 @@
-/** If a call has a Recipient, the secret in the response is encrypted to it and never returned as plaintext. */
+/**
+ * If a call has a Recipient, the secret in the response is encrypted to it and never returned as plaintext.
+ */
 import type { RecipientInfo } from '../../../../base/aws/shapes/kms.ts';
 import { recipientInEvent } from '../attestation/recipients.ts';
 import type { Kms, KmsCall } from '../kms.ts';
@@ -8,8 +10,8 @@ interface ForRecipient {
 }
 
 /**
- * Returns the recipient's public key for the engine, and records in the journal who the recipient is. Rejects with
- * ValidationException if its attestation document is invalid.
+ * Returns the recipient's public key for the engine, and records in the journal who the recipient is. Rejects
+ * with ValidationException if its attestation document is invalid.
  */
 export async function verifyRecipient(
   info: RecipientInfo | undefined,
@@ -27,7 +29,9 @@ export async function verifyRecipient(
 
 type Secret<Name extends string> = { readonly [N in Name | 'CiphertextForRecipient']?: Uint8Array };
 
-/** Returns the response member for a secret: `name`, or CiphertextForRecipient if the request had a recipient. */
+/**
+ * Returns the response member for a secret: `name`, or CiphertextForRecipient if the request had a recipient.
+ */
 export const secretMember = <Name extends string>(
   name: Name,
   secret: Uint8Array,

@@ -31,8 +31,8 @@ export function requireOnDemandRotationLeft(key: KeyRecord): void {
 }
 
 /**
- * Returns the change that makes the pending imported material current. Rejects unless all related keys have it. Older
- * material stays. The message is as recorded from AWS.
+ * Returns the change that makes the pending imported material current. Rejects unless all related keys have
+ * it. Older material stays. The message is as recorded from AWS.
  */
 export async function rotateToPendingMaterial(stored: StoredKey, kms: Kms, when: When) {
   const key = stored.value;
@@ -52,8 +52,8 @@ export async function rotateToPendingMaterial(stored: StoredKey, kms: Kms, when:
 }
 
 /**
- * Generates new current material, and returns the change that stores it for the key and its related keys. Older
- * material is kept to decrypt existing ciphertexts.
+ * Generates new current material, and returns the change that stores it for the key and its related keys.
+ * Older material is kept to decrypt existing ciphertexts.
  */
 export async function rotateMaterial(
   kms: Kms,

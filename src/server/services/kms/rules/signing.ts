@@ -6,7 +6,10 @@ import type { KeyRecord } from '../key.ts';
 
 type Asked = Pick<SignRequest, 'Message' | 'MessageType' | 'SigningAlgorithm'>;
 
-/** Returns the engine's input, or throws ValidationException. The caller has checked that the key has the algorithm. */
+/**
+ * Returns the engine's input, or throws ValidationException. The caller has checked that the key has the
+ * algorithm.
+ */
 export function signingInput({ keySpec }: KeyRecord, asked: Asked) {
   const { Message: message, MessageType: type = 'RAW', SigningAlgorithm: algorithm } = asked;
   const size = messageSize(algorithm, type);
@@ -19,5 +22,8 @@ export function signingInput({ keySpec }: KeyRecord, asked: Asked) {
   return { algorithm, type, message } as const;
 }
 
-/** AWS's error names the algorithm for Ed25519 keys, whose two algorithms differ, and the key spec for all others. */
+/**
+ * AWS's error names the algorithm for Ed25519 keys, whose two algorithms differ, and the key spec for all
+ * others.
+ */
 const namesAlgorithm = (spec: KeyRecord['keySpec']): boolean => spec === 'ECC_NIST_EDWARDS25519';

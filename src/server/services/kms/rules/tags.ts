@@ -1,6 +1,6 @@
 /**
- * Tag rules of KMS: at most 50 per key, AWS's characters, no reserved prefix, no duplicate tag keys. Messages as
- * recorded from AWS.
+ * Tag rules of KMS: at most 50 per key, AWS's characters, no reserved prefix, no duplicate tag keys. Messages
+ * as recorded from AWS.
  */
 
 import { isReservedTagKey, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';
@@ -13,8 +13,8 @@ const reserved = () => tagError('Tags beginning with aws: are reserved');
 const tooMany = () => tagError('Too many tags');
 
 /**
- * Returns the kms:TagResource target that a new key with tags requires (KMS API reference, "CreateKey"). If the key has
- * no id yet, pass a random one of the same form, which only a wildcard can match.
+ * Returns the kms:TagResource target that a new key with tags requires (KMS API reference, "CreateKey"). If
+ * the key has no id yet, pass a random one of the same form, which only a wildcard can match.
  */
 export const newKeyTagTarget = (
   tags: readonly Tag[],
@@ -47,5 +47,7 @@ export function requireNoReservedTags(tagKeys: readonly string[]): void {
   if (tagKeys.some(isReservedTagKey)) throw reserved();
 }
 
-/** Adds or overwrites tags, keeping the order of first appearance. Throws TagException if there are too many. */
+/**
+ * Adds or overwrites tags, keeping the order of first appearance. Throws TagException if there are too many.
+ */
 export const mergeTags = tagMerger<Tag>(({ TagKey }) => TagKey, tooMany);

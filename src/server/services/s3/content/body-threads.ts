@@ -1,6 +1,6 @@
 /**
- * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single thread would
- * limit all uploads to the speed of one processor core.
+ * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single
+ * thread would limit all uploads to the speed of one processor core.
  */
 
 import { availableParallelism } from 'node:os';
@@ -19,7 +19,10 @@ import { FileSink } from './file-bytes.ts';
 /** A body reaches its thread through a ring of slots in shared memory. */
 const SLOTS = 4;
 const SLOT_SIZE = 256 * 1024;
-/** A thread is sent this many full slots at a time, and one account half of them. The others wait for their turn. */
+/**
+ * A thread is sent this many full slots at a time, and one account half of them. The others wait for their
+ * turn.
+ */
 const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
@@ -29,7 +32,9 @@ const LARGE = 2 ** 20;
 /** The path of a new file, which the thread writes itself, or a sink on the calling thread. */
 export type Destination = string | Sink;
 
-/** The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`. */
+/**
+ * The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`.
+ */
 export type BodyRequest = { readonly id: number } & (
   | {
       readonly do: 'create';
@@ -71,7 +76,9 @@ export class BodyThreads {
     return createBodyWriter(options, typeof to === 'string' ? new FileSink(to) : to);
   }
 
-  /** Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it. */
+  /**
+   * Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it.
+   */
   create(options: BodyWriterOptions, to: Destination): BodyWriter {
     this.#threads.splice(0, Infinity, ...this.#threads.filter((thread) => !thread.ended));
     let thread = this.#threads.toSorted((a, b) => a.bodies - b.bodies)[0];
@@ -224,7 +231,9 @@ class ThreadBodyWriter implements BodyWriter {
     } while (this.#size === SLOT_SIZE);
   }
 
-  /** Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it. */
+  /**
+   * Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it.
+   */
   #flush(onReply = (): void => undefined): void {
     if (this.#size === 0) {
       onReply();

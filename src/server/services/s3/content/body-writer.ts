@@ -1,4 +1,6 @@
-/** Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way. */
+/**
+ * Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way.
+ */
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
 import { type BodyDigests, createBodyDigester, type WantedDigests } from './digests.ts';

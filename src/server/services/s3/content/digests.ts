@@ -24,8 +24,8 @@ export interface CrcParameters {
 }
 
 /**
- * IEEE 802.3, section 3.2.9; RFC 3720, section 12.1; NVM Command Set specification, "64b CRC". In each, the initial
- * value and the final XOR are all ones.
+ * IEEE 802.3, section 3.2.9; RFC 3720, section 12.1; NVM Command Set specification, "64b CRC". In each, the
+ * initial value and the final XOR are all ones.
  */
 export const crcs = {
   crc32: { bits: 32, polynomial: 0xedb88320n },
@@ -33,7 +33,10 @@ export const crcs = {
   crc64nvme: { bits: 64, polynomial: 0x9a6c9329ac4bc9b5n },
 } as const satisfies Partial<Record<Algorithm, CrcParameters>>;
 
-/** Creating a hasher is asynchronous, so all digests of an algorithm share one, and save and load their own state. */
+/**
+ * Creating a hasher is asynchronous, so all digests of an algorithm share one, and save and load their own
+ * state.
+ */
 const hashers = {
   crc32c: await createCRC32(Number(crcs.crc32c.polynomial)),
   crc64nvme: await createCRC64(crcs.crc64nvme.polynomial.toString(16)),

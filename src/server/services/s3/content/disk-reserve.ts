@@ -1,4 +1,7 @@
-/** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
+/**
+ * Keeps uploads from filling the disk, which database and journal need for every call, even to delete an
+ * object.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type FreeSpace, spaceForContent } from '../../../../base/files/disk-space.ts';
 import type { Reservation } from '../../../platform/api/ledger.ts';
@@ -12,7 +15,10 @@ const MEASURE_EVERY_MS = 250;
 /** The longest that an upload waits for the space of deleted objects, or of a refused upload. */
 const RECLAIM_WAIT_MS = 2_000;
 
-/** Measures the disk a few times a second and before a refusal. In between, it subtracts the bytes that arrive. */
+/**
+ * Measures the disk a few times a second and before a refusal. In between, it subtracts the bytes that
+ * arrive.
+ */
 export class DiskReserve {
   readonly #measure: () => FreeSpace;
   readonly #reclaim: (shortfall: number) => Promise<void>;
@@ -37,8 +43,8 @@ export class DiskReserve {
   }
 
   /**
-   * Extends a reservation against the account's limit to the disk. This call and `grow` reject with an error that
-   * `isDiskFull` recognises if the declared `length`, or the bytes that have arrived, do not fit.
+   * Extends a reservation against the account's limit to the disk. This call and `grow` reject with an error
+   * that `isDiskFull` recognises if the declared `length`, or the bytes that have arrived, do not fit.
    */
   async reserve(length: number, quota: Reservation): Promise<Reservation> {
     await this.#whenFits(length + OVERHEAD, () => {
@@ -100,7 +106,9 @@ export class DiskReserve {
   }
 }
 
-/** Returns the reserve for uploads whose content goes to a bucket. Only their rows and events need the disk. */
+/**
+ * Returns the reserve for uploads whose content goes to a bucket. Only their rows and events need the disk.
+ */
 export const forRowsOnly = (disk: DiskReserve): Pick<DiskReserve, 'problem' | 'reserve'> => ({
   get problem() {
     return disk.problem;

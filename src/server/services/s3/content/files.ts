@@ -1,6 +1,6 @@
 /**
- * Object files: `objects/<first two digits>/<generation>` in the data folder. A file has no effect until a row refers
- * to it, and its name is never reused.
+ * Object files: `objects/<first two digits>/<generation>` in the data folder. A file has no effect until a
+ * row refers to it, and its name is never reused.
  */
 
 import { randomInt } from 'node:crypto';
@@ -17,7 +17,9 @@ const FOLDER_MODE = 0o700;
 /** This many consecutive names share a folder. That is usually more than are written concurrently. */
 const NAMES_PER_SHARD = 64;
 const NAME = /^[0-9a-f]{32}$/;
-/** Removals are limited because an object may have 10,000 files, and requests need the same small thread pool. */
+/**
+ * Removals are limited because an object may have 10,000 files, and requests need the same small thread pool.
+ */
 const REMOVED_AT_ONCE = 2;
 
 const shardName = (shard: number): string => shard.toString(16).padStart(2, '0');
@@ -51,8 +53,8 @@ export class ObjectFiles {
   }
 
   /**
-   * Returns a new, unpredictable generation, which is also the file name. Files written at the same time share a
-   * folder, so that one sync makes all their names durable.
+   * Returns a new, unpredictable generation, which is also the file name. Files written at the same time
+   * share a folder, so that one sync makes all their names durable.
    */
   newName(): string {
     this.#named = (this.#named + 1) % (SHARDS * NAMES_PER_SHARD);

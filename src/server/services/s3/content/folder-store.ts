@@ -5,7 +5,10 @@ import type { ObjectFiles } from './files.ts';
 import type { Packs } from './packs.ts';
 import type { ContentStore } from './store.ts';
 
-/** Keeps content in the data folder. It needs no rows, because each start sweeps the files that have no object. */
+/**
+ * Keeps content in the data folder. It needs no rows, because each start sweeps the files that have no
+ * object.
+ */
 export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThreads): ContentStore => ({
   packs,
   newName: () => files.newName(),

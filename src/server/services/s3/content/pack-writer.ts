@@ -22,7 +22,9 @@ function newBatch() {
   return { parts, durable };
 }
 
-/** Appends with group commit: all objects added during a write are made durable together by the next write. */
+/**
+ * Appends with group commit: all objects added during a write are made durable together by the next write.
+ */
 export class PackWriter {
   readonly name = takeRandom(16).toString('hex');
   readonly #path: string;
@@ -56,13 +58,17 @@ export class PackWriter {
     return { at, durable: this.#waiting.durable.promise };
   }
 
-  /** Waits for pending writes and closes the file. It never rejects: failures are reported through `durable`. */
+  /**
+   * Waits for pending writes and closes the file. It never rejects: failures are reported through `durable`.
+   */
   async close(): Promise<void> {
     await this.#work;
     await this.#file?.close().catch(() => undefined);
   }
 
-  /** Writes until the queue is empty. It yields first, so that objects from one event loop turn share a write. */
+  /**
+   * Writes until the queue is empty. It yields first, so that objects from one event loop turn share a write.
+   */
   async #run(): Promise<void> {
     await turn();
     while (this.#waiting.parts.length > 0) {

@@ -49,7 +49,9 @@ export class Packs {
     return join(this.#folder, pack);
   }
 
-  /** Appends an object. The caller MUST NOT modify the bytes until they are durable, and MUST call `settle`. */
+  /**
+   * Appends an object. The caller MUST NOT modify the bytes until they are durable, and MUST call `settle`.
+   */
   add(sealed: Buffer): Packed {
     const writer = this.#open();
     const { at, durable } = writer.add(sealed);
@@ -82,8 +84,8 @@ export class Packs {
   }
 
   /**
-   * Keeps only the used parts of a closed pack, if that frees half of its space or more. If it rejects, the whole
-   * pack is kept.
+   * Keeps only the used parts of a closed pack, if that frees half of its space or more. If it rejects, the
+   * whole pack is kept.
    */
   async keepOnly(pack: string, used: readonly PackLocation[]): Promise<void> {
     const path = this.path({ pack });
@@ -102,7 +104,9 @@ export class Packs {
     }
   }
 
-  /** Closes the open pack, so that it can be compacted. Returns false if calls in progress still prevent that. */
+  /**
+   * Closes the open pack, so that it can be compacted. Returns false if calls in progress still prevent that.
+   */
   closeOpenPack(): boolean {
     this.#closeWriter();
     return this.#pending.size === 0;
@@ -150,8 +154,8 @@ const allocatedSize = (parts: readonly Part[]): number =>
   );
 
 /**
- * Copies the parts to the same offsets of a new file. The gaps become holes, if the file system supports them. Rejects
- * unless every part was copied.
+ * Copies the parts to the same offsets of a new file. The gaps become holes, if the file system supports
+ * them. Rejects unless every part was copied.
  */
 async function copyParts(from: string, to: string, parts: readonly Part[], size: number): Promise<void> {
   await using source = await open(from, READ_ONLY);

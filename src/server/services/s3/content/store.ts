@@ -18,8 +18,9 @@ export interface ContentWriter extends Omit<BodyWriter, 'finish'> {
 }
 
 /**
- * Content is written once under a new name, and has no effect until a row refers to it. The commit that first refers
- * to it MUST include `adopt`. The commit that drops it MUST include `release`, and be followed by `remove`.
+ * Content is written once under a new name, and has no effect until a row refers to it. The commit that first
+ * refers to it MUST include `adopt`. The commit that drops it MUST include `release`, and be followed by
+ * `remove`.
  */
 export interface ContentStore {
   /** Only a folder has packs. */
@@ -29,7 +30,10 @@ export interface ContentStore {
   /** Starts to write a body of about `length` bytes. */
   createWriter(generation: string, length: number, options: BodyWriterOptions): ContentWriter;
   locate(name: ContentName): SealedBytes;
-  /** Whether content outside packs is known to be missing. A store that would need a request for that returns false. */
+  /**
+   * Whether content outside packs is known to be missing. A store that would need a request for that returns
+   * false.
+   */
   isMissing(generation: string): boolean;
   /** Returns the change that keeps new content from being collected. */
   adopt(generation: string): RowsChange | Promise<RowsChange>;

@@ -1,6 +1,6 @@
 /**
- * The identity of a stored object, used as associated data when it is sealed (docs/internals/formats/stored-object.md,
- * "Binding").
+ * The identity of a stored object, used as associated data when it is sealed
+ * (docs/internals/formats/stored-object.md, "Binding").
  */
 
 export interface ObjectBinding {

@@ -1,6 +1,6 @@
 /**
- * The bucket key, a data key under the account's S3 root. It seals the metadata that listings and HeadObject must
- * return without the object key (docs/internals/formats/stored-object.md, "Head").
+ * The bucket key, a data key under the account's S3 root. It seals the metadata that listings and HeadObject
+ * must return without the object key (docs/internals/formats/stored-object.md, "Head").
  */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { encodeObjectBinding, type ObjectBinding } from './binding.ts';

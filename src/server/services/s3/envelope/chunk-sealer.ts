@@ -1,7 +1,7 @@
 /**
  * STREAM (Hoang, Reyhanitabar, Rogaway, Vizar 2015, "Online Authenticated-Encryption and its Nonce-Reuse
- * Misuse-Resistance", section 7) over chunks of 64 KiB. Takes plaintext in pieces of any size; a chunk is sealed only
- * once it is known whether more follows.
+ * Misuse-Resistance", section 7) over chunks of 64 KiB. Takes plaintext in pieces of any size; a chunk is
+ * sealed only once it is known whether more follows.
  */
 import { Batch } from './batch.ts';
 import { sealTo } from './gcm.ts';

@@ -13,7 +13,10 @@ export interface Content {
   partChecksum?(part: Range): Checksum | undefined;
   /** Returns the whole range if the object is small enough to be held in memory, and undefined otherwise. */
   bytes(range: Range): Buffer[] | undefined;
-  /** Yields plaintext in batches, and may throw AlteredObject midway. The caller MUST iterate it or call `close`. */
+  /**
+   * Yields plaintext in batches, and may throw AlteredObject midway. The caller MUST iterate it or call
+   * `close`.
+   */
   read(range: Range): AsyncGenerator<readonly Buffer[]>;
   close(): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** Key derivation (base/crypto/kdf.ts) for stored objects. Labels and contexts: docs/internals/formats/stored-object.md. */
+/**
+ * Key derivation (base/crypto/kdf.ts) for stored objects. Labels and contexts:
+ * docs/internals/formats/stored-object.md.
+ */
 import { DERIVED_SIZE, deriveBlocks, type KdfLabel } from '../../../../base/crypto/kdf.ts';
 
 export const KEY_SIZE = DERIVED_SIZE;

@@ -6,7 +6,10 @@ export { FIXED_NONCE, GCM_TAG_SIZE as TAG_SIZE } from '../../../../base/crypto/g
 
 const NO_AAD = Buffer.alloc(0);
 
-/** Encrypts, and passes ciphertext and tag to `take`, which MUST copy them: their memory is released afterwards. */
+/**
+ * Encrypts, and passes ciphertext and tag to `take`, which MUST copy them: their memory is released
+ * afterwards.
+ */
 export function sealTo(
   take: (part: Buffer) => void,
   key: Uint8Array,
@@ -19,7 +22,9 @@ export function sealTo(
   take(tag);
 }
 
-/** Encrypts with a fixed nonce, so the key MUST NOT be used for any other message. Returns ciphertext and tag. */
+/**
+ * Encrypts with a fixed nonce, so the key MUST NOT be used for any other message. Returns ciphertext and tag.
+ */
 export function seal(key: Uint8Array, aad: Uint8Array, plaintext: Uint8Array): Buffer {
   const { ciphertext, tag } = gcmEncrypt(key, FIXED_NONCE, aad, plaintext);
   return Buffer.concat([ciphertext, tag], plaintext.length + GCM_TAG_SIZE);

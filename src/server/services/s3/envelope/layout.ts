@@ -1,4 +1,7 @@
-/** The layout of an object file: header, chunks, sealed manifest (docs/internals/formats/stored-object.md, "File"). */
+/**
+ * The layout of an object file: header, chunks, sealed manifest (docs/internals/formats/stored-object.md,
+ * "File").
+ */
 import { TAG_SIZE } from './gcm.ts';
 
 const MAGIC = Buffer.from('LKOB', 'ascii');
@@ -50,8 +53,8 @@ export function parseHeader(bytes: Buffer): Header | undefined {
 const MAX_CHUNKS = 2 ** 32;
 
 /**
- * Returns the STREAM nonce: 7 zero bytes, the chunk number, and a byte that is 1 for the last chunk. Each stream has
- * its own key, so a nonce never repeats under a key.
+ * Returns the STREAM nonce: 7 zero bytes, the chunk number, and a byte that is 1 for the last chunk. Each
+ * stream has its own key, so a nonce never repeats under a key.
  */
 export function chunkNonce(index: number, last: boolean): Buffer {
   if (index >= MAX_CHUNKS) throw new RangeError('an object has at most 2^32 chunks');

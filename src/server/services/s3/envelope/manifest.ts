@@ -1,6 +1,6 @@
 /**
- * The manifest: the size and digests of an object, which are known only after its last byte. It is sealed canonical
- * JSON (docs/internals/formats/stored-object.md, "Manifest").
+ * The manifest: the size and digests of an object, which are known only after its last byte. It is sealed
+ * canonical JSON (docs/internals/formats/stored-object.md, "Manifest").
  */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 
@@ -9,7 +9,9 @@ export interface Checksum {
   readonly algorithm: string;
   /** Base64. */
   readonly value: string;
-  /** `COMPOSITE` is a checksum of the part checksums. Absent in a manifest, whose checksum covers the content. */
+  /**
+   * `COMPOSITE` is a checksum of the part checksums. Absent in a manifest, whose checksum covers the content.
+   */
   readonly type?: 'COMPOSITE' | 'FULL_OBJECT';
 }
 

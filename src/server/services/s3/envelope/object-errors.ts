@@ -1,4 +1,6 @@
-/** A stored object failed authentication or does not match the index. The affected bytes are never returned. */
+/**
+ * A stored object failed authentication or does not match the index. The affected bytes are never returned.
+ */
 export class AlteredObject extends Error {
   override readonly name = 'AlteredObject';
   readonly code = 'altered';

@@ -1,6 +1,6 @@
 /**
- * The key of one stored object. It is separate from the data key that wraps it, so that the data key can change without
- * re-encrypting the content.
+ * The key of one stored object. It is separate from the data key that wraps it, so that the data key can
+ * change without re-encrypting the content.
  */
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
 import { encodeObjectBinding, type ObjectBinding } from './binding.ts';
@@ -11,7 +11,10 @@ const WRAP = 'lockholm/object-key/1';
 const STREAM = 'lockholm/object-stream/1';
 const MANIFEST = 'lockholm/object-manifest/1';
 
-/** Labels for metadata that is sealed outside a manifest: the head of one part, and the checksums of all parts. */
+/**
+ * Labels for metadata that is sealed outside a manifest: the head of one part, and the checksums of all
+ * parts.
+ */
 const subjects = { part: 'lockholm/object-part/1', sums: 'lockholm/object-sums/1' } as const;
 export type EnvelopeSubject = keyof typeof subjects;
 

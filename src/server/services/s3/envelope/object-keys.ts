@@ -73,12 +73,18 @@ export class ObjectKeys {
     this.#kms = kms;
   }
 
-  /** Returns keys that reach KMS through `kms`. Their cache is separate, because custody reports show this one. */
+  /**
+   * Returns keys that reach KMS through `kms`. Their cache is separate, because custody reports show this
+   * one.
+   */
   withDataKeys(kms: DataKeys): ObjectKeys {
     return new ObjectKeys(this.#roots, kms);
   }
 
-  /** Wraps the key of a new object under the S3 root of the bucket's owner. The caller still has to erase `key`. */
+  /**
+   * Wraps the key of a new object under the S3 root of the bucket's owner. The caller still has to erase
+   * `key`.
+   */
   async wrap(
     key: ObjectKey,
     binding: ObjectBinding,
@@ -150,9 +156,10 @@ export class ObjectKeys {
   }
 
   /**
-   * Returns a copy of a data key under the S3 root, which the caller erases. Clients read the ranges of an object, and
-   * objects that were written together, at the same time. Such reads share one call of the engine. Nothing is kept
-   * after its answer. Keys under KMS are never shared, because KMS authorises and logs each read.
+   * Returns a copy of a data key under the S3 root, which the caller erases. Clients read the ranges of an
+   * object, and objects that were written together, at the same time. Such reads share one call of the
+   * engine. Nothing is kept after its answer. Keys under KMS are never shared, because KMS authorises and
+   * logs each read.
    */
   #unwrapTogether(account: AccountId, wrapped: string, context: EncryptionContext): Promise<Uint8Array> {
     const name = `${account} ${wrapped} ${JSON.stringify(context)}`;

@@ -1,5 +1,6 @@
 /**
- * The parts of an object from a multipart upload: canonical JSON (docs/internals/formats/stored-object.md, "Objects of parts").
+ * The parts of an object from a multipart upload: canonical JSON (docs/internals/formats/stored-object.md,
+ * "Objects of parts").
  */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import type { ObjectBinding } from './binding.ts';
@@ -41,7 +42,10 @@ const VERSION = 1;
 export const encodePartList = ({ parts, sums }: PartList): Buffer =>
   Buffer.from(canonicalJson({ parts, sums, v: VERSION }));
 
-/** Parses a part list, which MUST already be authenticated. Throws AlteredObject for an unknown format version. */
+/**
+ * Parses a part list, which MUST already be authenticated. Throws AlteredObject for an unknown format
+ * version.
+ */
 export function parsePartList(bytes: Uint8Array, { generation }: ObjectBinding): PartList {
   const { v, ...list } = JSON.parse(Buffer.from(bytes).toString('utf8')) as PartList & { readonly v: number };
   if (v !== VERSION) throw altered(generation, `its part list has version ${v}`);

@@ -5,7 +5,10 @@ import type { ObjectKey } from './object-key.ts';
 import type { ListedPart, PartSums } from './part-list.ts';
 import { ObjectReader, type ObjectToRead } from './reader.ts';
 
-/** Presents the parts as one stream. Each part is opened, and its manifest verified, while the previous one is read. */
+/**
+ * Presents the parts as one stream. Each part is opened, and its manifest verified, while the previous one is
+ * read.
+ */
 export class PartsReader implements Content {
   readonly manifest: Manifest;
   readonly #sums: PartSums | undefined;
@@ -14,7 +17,9 @@ export class PartsReader implements Content {
   readonly #key: ObjectKey;
   readonly #closed: () => void;
 
-  /** Takes ownership of the key. `closed` is called whenever the reader is closed, so it MUST be idempotent. */
+  /**
+   * Takes ownership of the key. `closed` is called whenever the reader is closed, so it MUST be idempotent.
+   */
   constructor(
     { size, sums }: { readonly size: number; readonly sums: PartSums | undefined },
     parts: readonly ListedPart[],

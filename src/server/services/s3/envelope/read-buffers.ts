@@ -1,6 +1,7 @@
 /**
- * Memory for reading sealed files. Large buffers are fast, but a client that stops reading holds on to them. So once
- * the downloads of this process exceed a budget, the parties that are over their share read a single chunk at a time.
+ * Memory for reading sealed files. Large buffers are fast, but a client that stops reading holds on to them.
+ * So once the downloads of this process exceed a budget, the parties that are over their share read a single
+ * chunk at a time.
  */
 import { MemoryShares } from '../../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../../base/scheduling/party.ts';
@@ -15,8 +16,8 @@ const BUDGET_BYTES = 128 * 1024 * 1024;
 const MAX_IDLE_BUFFERS = 16;
 
 /**
- * Buffers are reused, because allocating one costs ten times as much as reading into it. They are not cleared, which is
- * safe because their content is authenticated before use.
+ * Buffers are reused, because allocating one costs ten times as much as reading into it. They are not
+ * cleared, which is safe because their content is authenticated before use.
  */
 const idle: Buffer[] = [];
 const downloads = new MemoryShares(BUDGET_BYTES);

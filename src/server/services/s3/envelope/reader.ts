@@ -1,5 +1,6 @@
 /**
- * Reads an object file. The manifest is verified first, which binds the file to the name and generation in the index.
+ * Reads an object file. The manifest is verified first, which binds the file to the name and generation in
+ * the index.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { ObjectBinding } from './binding.ts';
@@ -64,8 +65,8 @@ export class ObjectReader implements Content {
   }
 
   /**
-   * Opens the object and verifies its manifest. Rejects with AlteredObject, MissingObject, or ENOENT if the file does
-   * not exist. The caller still has to erase `key`.
+   * Opens the object and verifies its manifest. Rejects with AlteredObject, MissingObject, or ENOENT if the
+   * file does not exist. The caller still has to erase `key`.
    */
   static open(object: ObjectToRead, key: ObjectKey): Promise<ObjectReader> {
     return key.outer === undefined
@@ -144,7 +145,10 @@ export class ObjectReader implements Content {
     }
   }
 
-  /** Yields plaintext in batches, and may throw AlteredObject midway. The caller MUST iterate it or call `close`. */
+  /**
+   * Yields plaintext in batches, and may throw AlteredObject midway. The caller MUST iterate it or call
+   * `close`.
+   */
   async *read({ start, end }: Range): AsyncGenerator<readonly Buffer[]> {
     const file = this.#file;
     if (file === undefined) throw new TypeError('the object is in memory');

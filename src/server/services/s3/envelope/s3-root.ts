@@ -1,4 +1,6 @@
-/** The S3 root key of an account. It is created on first use and stored as a token that only an engine opens. */
+/**
+ * The S3 root key of an account. It is created on first use and stored as a token that only an engine opens.
+ */
 
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { type AccountId, assertDefined, newKeyId, PARTITION, parseAccountId } from '../../../../base/ids.ts';
@@ -78,7 +80,9 @@ export class S3Roots {
     });
   }
 
-  /** Decrypts a data key, which the caller erases. Rejects if it belongs to another account, bucket or object. */
+  /**
+   * Decrypts a data key, which the caller erases. Rejects if it belongs to another account, bucket or object.
+   */
   async unwrap(account: AccountId, wrapped: Uint8Array, context: EncryptionContext): Promise<Uint8Array> {
     const root = assertDefined(
       this.#peek(account) ?? (await this.#get(account)),

@@ -1,6 +1,7 @@
 /**
- * Writes a sealed object: the header, the chunks as they arrive, and the sealed manifest. The file has no effect until
- * a row refers to it. `finish` makes it durable, except for a small object, which goes into a pack.
+ * Writes a sealed object: the header, the chunks as they arrive, and the sealed manifest. The file has no
+ * effect until a row refers to it. `finish` makes it durable, except for a small object, which goes into a
+ * pack.
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
@@ -71,7 +72,10 @@ export class SealedFile {
     return this.#ready.size >= BATCH ? this.#flush() : undefined;
   }
 
-  /** Resolves with the bytes of a small object, which has no file. Otherwise resolves when the sink has finished. */
+  /**
+   * Resolves with the bytes of a small object, which has no file. Otherwise resolves when the sink has
+   * finished.
+   */
   async finish(sealedManifest: Uint8Array): Promise<Buffer | undefined> {
     this.#sealer.finish(this.#ready);
     this.#ready.add(sealedManifest);

@@ -1,6 +1,6 @@
 /**
- * Objects written to a bucket within a second share one data key, which saves an engine call per object. Each object
- * key is still wrapped under a key derived for that object alone.
+ * Objects written to a bucket within a second share one data key, which saves an engine call per object. Each
+ * object key is still wrapped under a key derived for that object alone.
  */
 import type { AccountId } from '../../../../base/ids.ts';
 import type { WrappedDataKey } from './s3-root.ts';
@@ -20,8 +20,9 @@ export class SharedDataKeys {
   readonly #keys = new Map<string, Promise<SharedDataKey>>();
 
   /**
-   * Returns the data key of a bucket. If none is cached, it calls `generate` and takes ownership of the result. The
-   * cache key includes the account, because another account may soon own a bucket of the same name.
+   * Returns the data key of a bucket. If none is cached, it calls `generate` and takes ownership of the
+   * result. The cache key includes the account, because another account may soon own a bucket of the same
+   * name.
    */
   get(account: AccountId, bucket: string, generate: () => Promise<WrappedDataKey>): Promise<SharedDataKey> {
     const name = `${account}/${bucket}`;

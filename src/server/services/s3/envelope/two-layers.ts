@@ -10,7 +10,10 @@ import type { Manifest } from './manifest.ts';
 import type { ObjectKey } from './object-key.ts';
 import { endStream, startStream } from './sealed-file.ts';
 
-/** The inner object ends with its manifest, padded with zeros to MANIFEST_MAX, and the manifest's size as a u16. */
+/**
+ * The inner object ends with its manifest, padded with zeros to MANIFEST_MAX, and the manifest's size as a
+ * u16.
+ */
 const END_SIZE = MANIFEST_MAX + 2;
 
 /** Returns the size of the inner object for `size` bytes of plaintext. */
@@ -32,7 +35,10 @@ export function parseEnd(end: Buffer): Buffer | undefined {
 /** The number of bytes to collect before yielding. */
 const BATCH = 256 * 1024;
 
-/** Yields the sealed inner object. `finish` is called once, after the last byte, with the size of the plaintext. */
+/**
+ * Yields the sealed inner object. `finish` is called once, after the last byte, with the size of the
+ * plaintext.
+ */
 export async function* sealInner(
   plaintext: AsyncIterable<Buffer>,
   key: ObjectKey,

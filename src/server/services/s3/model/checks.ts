@@ -35,8 +35,8 @@ export interface BodyChecks {
 }
 
 /**
- * Parses the declared digests. `trailer` is the name of the announced trailer, if any. Throws InvalidDigest or
- * InvalidRequest.
+ * Parses the declared digests. `trailer` is the name of the announced trailer, if any. Throws InvalidDigest
+ * or InvalidRequest.
  */
 export function bodyChecks(head: HttpHead, trailer?: string): BodyChecks {
   const md5 = head.get('content-md5');
@@ -100,8 +100,8 @@ const isSame = (encoding: 'hex' | 'base64', computed: string | undefined, given:
   computed !== undefined && Buffer.from(given, 'base64').equals(Buffer.from(computed, encoding));
 
 /**
- * Verifies a buffered body against its Content-MD5 or checksum. Throws ServiceError. S3 requires a digest less often
- * than its model says: minio-go and s3cmd send none with a bucket policy, for example.
+ * Verifies a buffered body against its Content-MD5 or checksum. Throws ServiceError. S3 requires a digest
+ * less often than its model says: minio-go and s3cmd send none with a bucket policy, for example.
  */
 export function checkDocument(head: HttpHead, body: Buffer, digest: 'required' | 'optional'): void {
   const checks = bodyChecks(head);
@@ -131,7 +131,10 @@ export const checksumReply = (checksum: Checksum): readonly string[] => [
   checksum.type ?? 'FULL_OBJECT',
 ];
 
-/** Returns the checksum header without validating it, for requests in which it covers the object, not the body. */
+/**
+ * Returns the checksum header without validating it, for requests in which it covers the object, not the
+ * body.
+ */
 export function givenChecksum(head: HttpHead): Checksum | undefined {
   const algorithm = algorithms.find((name) => head.get(PREFIX + name) !== undefined);
   return algorithm && { algorithm, value: head.get(PREFIX + algorithm) ?? '' };

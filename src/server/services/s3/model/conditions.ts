@@ -22,8 +22,9 @@ const dateOf = (text: string | undefined): number =>
   text === undefined ? Number.NaN : seconds(Date.parse(text));
 
 /**
- * Evaluates the conditions of a read, and returns true if the response is 304 Not Modified. Throws PreconditionFailed,
- * with `prefix` prepended to the name of the header. `now` is in milliseconds since the epoch.
+ * Evaluates the conditions of a read, and returns true if the response is 304 Not Modified. Throws
+ * PreconditionFailed, with `prefix` prepended to the name of the header. `now` is in milliseconds since the
+ * epoch.
  */
 export function notModified(
   head: Pick<HttpHead, 'get'>,
@@ -44,7 +45,10 @@ export function notModified(
   return seconds(modified) <= since && since <= seconds(now);
 }
 
-/** Returns false if If-Range does not match, in which case the whole object is sent (RFC 9110, section 13.1.5). */
+/**
+ * Returns false if If-Range does not match, in which case the whole object is sent (RFC 9110, section
+ * 13.1.5).
+ */
 export function isUnchanged(head: HttpHead, { etag, modified }: State): boolean {
   const range = head.get('if-range');
   if (range === undefined) return true;
@@ -52,8 +56,8 @@ export function isUnchanged(head: HttpHead, { etag, modified }: State): boolean 
 }
 
 /**
- * Checks the conditions of a write against the ETag of the existing object. Throws PreconditionFailed, or `absent()` if
- * If-Match finds no object.
+ * Checks the conditions of a write against the ETag of the existing object. Throws PreconditionFailed, or
+ * `absent()` if If-Match finds no object.
  */
 export function checkWrite(
   { ifMatch, ifNoneMatch }: WriteConditions,
@@ -72,7 +76,10 @@ export interface WriteConditions {
   readonly ifNoneMatch?: '*';
 }
 
-/** Parses `If-Match: <ETag>` or `If-None-Match: *`. Throws NotImplemented for other forms, InvalidArgument for both. */
+/**
+ * Parses `If-Match: <ETag>` or `If-None-Match: *`. Throws NotImplemented for other forms, InvalidArgument for
+ * both.
+ */
 export function writeConditions(head: HttpHead): WriteConditions {
   const ifMatch = head.get('if-match');
   const ifNoneMatch = head.get('if-none-match');
@@ -102,7 +109,9 @@ export const deleteConditions = (head: HttpHead): DeleteConditions => ({
   size: parseSize(head.get(SIZE), SIZE),
 });
 
-/** Parses an optional date into milliseconds since the epoch. Throws InvalidArgument for the argument `name`. */
+/**
+ * Parses an optional date into milliseconds since the epoch. Throws InvalidArgument for the argument `name`.
+ */
 export function parseTime(text: string | undefined, name: string): number | undefined {
   if (text === undefined) return undefined;
   const time = Date.parse(text);
@@ -121,8 +130,8 @@ export const isConditional = ({ ifMatch, modified, size }: DeleteConditions): bo
   ifMatch !== undefined || modified !== undefined || size !== undefined;
 
 /**
- * Returns the read permission that a conditional request needs, because its outcome reveals properties of the object
- * (S3 user guide, "Enforce conditional deletes"). `If-Match: *` only tests existence, and needs none.
+ * Returns the read permission that a conditional request needs, because its outcome reveals properties of the
+ * object (S3 user guide, "Enforce conditional deletes"). `If-Match: *` only tests existence, and needs none.
  */
 export const conditionActions = (conditions: DeleteConditions, version?: string): readonly S3Action[] => {
   const { ifMatch, ...others } = conditions;

@@ -1,6 +1,6 @@
 /**
- * Keys that clients send with each request: SSE-C (S3 user guide, "Using server-side encryption with customer-provided
- * keys").
+ * Keys that clients send with each request: SSE-C (S3 user guide, "Using server-side encryption with
+ * customer-provided keys").
  */
 
 import { hash } from 'node:crypto';
@@ -33,8 +33,8 @@ export const hasCustomerKey = (head: HttpHead): boolean =>
   Object.keys(customerKeyHeaders).some((name) => head.get(name) !== undefined);
 
 /**
- * Parses the SSE-C headers. Throws ServiceError if they are invalid, or if a key was sent and `isSecure` is false.
- * `writes` is true if the request stores data under the key.
+ * Parses the SSE-C headers. Throws ServiceError if they are invalid, or if a key was sent and `isSecure` is
+ * false. `writes` is true if the request stores data under the key.
  */
 export function customerKeysOf(head: HttpHead, writes: boolean, isSecure: boolean): CustomerKeys {
   const customerKey = parseKey(head, customerKeyHeaders, writes);
@@ -113,7 +113,10 @@ export interface Opener extends Pick<S3Call, 'caller' | 'signature'> {
   readonly use?: KeyUse;
 }
 
-/** Unwraps the key of an SSE-C object, which the caller erases. Throws if the request's key is missing or wrong. */
+/**
+ * Unwraps the key of an SSE-C object, which the caller erases. Throws if the request's key is missing or
+ * wrong.
+ */
 export function openCustomerKey(
   wrap: Pick<Wrap, 'objectKey'>,
   binding: ObjectBinding,
@@ -126,12 +129,17 @@ export function openCustomerKey(
   return key;
 }
 
-/** Throws InvalidRequest if the request has a customer-provided key. It is called for objects that do not use SSE-C. */
+/**
+ * Throws InvalidRequest if the request has a customer-provided key. It is called for objects that do not use
+ * SSE-C.
+ */
 export function refuseCustomerKey({ customerKey, use = 'read' }: Opener): void {
   if (customerKey !== undefined) throw refusalsOf[use]().needless;
 }
 
-/** Throws AccessDenied unless the bucket has unblocked SSE-C (S3 user guide, "Blocking or unblocking SSE-C"). */
+/**
+ * Throws AccessDenied unless the bucket has unblocked SSE-C (S3 user guide, "Blocking or unblocking SSE-C").
+ */
 export function checkCustomerKeysAllowed(
   { id, value }: StoredBucket,
   key: string,

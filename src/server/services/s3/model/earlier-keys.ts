@@ -1,6 +1,6 @@
 /**
- * The keys that an object was under before (docs/internals/formats/stored-object.md, "Earlier keys"). Backups and older versions
- * still have the content under them, so the custody report counts them.
+ * The keys that an object was under before (docs/internals/formats/stored-object.md, "Earlier keys"). Backups
+ * and older versions still have the content under them, so the custody report counts them.
  */
 
 import type { CallRecord } from '../../../../base/aws/call.ts';
@@ -17,7 +17,9 @@ export function materialOf(wrap: Wrap, account: string): string {
   return wrap.by === 's3-root' ? `s3-root ${account}` : wrap.by;
 }
 
-/** Adds a write's material to its event, from which the journal derives all materials that a bucket has used. */
+/**
+ * Adds a write's material to its event, from which the journal derives all materials that a bucket has used.
+ */
 export function recordMaterial(
   record: CallRecord,
   wrap: Wrap,
@@ -31,7 +33,10 @@ export function recordMaterial(
   };
 }
 
-/** Adds the material of a copy's source to its event, so that the journal can follow content from one key to another. */
+/**
+ * Adds the material of a copy's source to its event, so that the journal can follow content from one key to
+ * another.
+ */
 export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }: StoredBucket): void {
   record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
 }

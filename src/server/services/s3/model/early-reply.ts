@@ -1,6 +1,6 @@
 /**
- * The headers of a long operation, which are sent before it commits (S3 API reference, "CopyObject"). Once they are
- * sent, the operation must match them or fail.
+ * The headers of a long operation, which are sent before it commits (S3 API reference, "CopyObject"). Once
+ * they are sent, the operation must match them or fail.
  */
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { orderOfId } from './versions/version-rows.ts';
@@ -18,7 +18,9 @@ export class EarlyReply {
   #version: string | undefined;
   #isSent = false;
 
-  /** Allows the response to start. Throws SlowDown if an earlier attempt of the call has sent other headers. */
+  /**
+   * Allows the response to start. Throws SlowDown if an earlier attempt of the call has sent other headers.
+   */
   offer(headers: readonly string[], version?: string): void {
     if (!this.#isSent) [this.#headers, this.#version] = [headers, version];
     else if (headers.join('\n') !== this.#headers?.join('\n')) throw overtaken();
@@ -34,8 +36,8 @@ export class EarlyReply {
   }
 
   /**
-   * Returns the version id to commit, given the next free one, and withdraws an offer that was not sent. Throws SlowDown
-   * if the id that was sent would not be the newest.
+   * Returns the version id to commit, given the next free one, and withdraws an offer that was not sent.
+   * Throws SlowDown if the id that was sent would not be the newest.
    */
   settle(next: string | undefined): string | undefined {
     if (!this.#isSent) this.#headers = undefined;

@@ -1,4 +1,7 @@
-/** Selects the encryption of an object from request headers and bucket defaults ("Protecting data with encryption"). */
+/**
+ * Selects the encryption of an object from request headers and bucket defaults ("Protecting data with
+ * encryption").
+ */
 
 import type { Call } from '../../../../base/aws/call.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
@@ -109,7 +112,10 @@ function parseContext(text: string): Context {
   return value as Context;
 }
 
-/** Returns the client's encryption context with the ARN added. Throws InvalidArgument if it already has another ARN. */
+/**
+ * Returns the client's encryption context with the ARN added. Throws InvalidArgument if it already has
+ * another ARN.
+ */
 export function contextOf(arn: string, given: Context | undefined): Context {
   const own = given?.[CONTEXT_KEY];
   if (own !== undefined && own !== arn)
@@ -136,8 +142,8 @@ export function encryptionReply({ wrap }: Pick<ObjectRow, 'wrap'>): readonly str
 const RULE_MEMBERS = ['ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes'];
 
 /**
- * Parses the body of PutBucketEncryption. The KMS key is not validated until it is used. An empty rule selects the
- * defaults of a new bucket.
+ * Parses the body of PutBucketEncryption. The KMS key is not validated until it is used. An empty rule
+ * selects the defaults of a new bucket.
  */
 export function parseBucketEncryption(document: XmlNode): BucketEncryption {
   const rule = document

@@ -1,6 +1,6 @@
 /**
- * Lists keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one common prefix, and the
- * scan skips the rest of them.
+ * Lists keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one common prefix,
+ * and the scan skips the rest of them.
  */
 
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
@@ -31,14 +31,19 @@ export interface Listing<Row = ObjectRow> {
 /** The maximum number of rows per read. It is lower with a delimiter, because many rows may be skipped. */
 const PAGE = 1000;
 const PAGE_OF_PREFIXES = 50;
-/** The highest code point. `prefix + LAST` sorts after all keys with that prefix, unless they continue with LAST. */
+/**
+ * The highest code point. `prefix + LAST` sorts after all keys with that prefix, unless they continue with
+ * LAST.
+ */
 export const LAST = '\u{10ffff}';
 
 /** The characters that are slow to escape in XML or in a URL. */
 const ESCAPED = /[^ #$%+-;=?-\ufffd]/g;
 const MAX_ESCAPED = 50_000;
 
-/** Ends a page early if encoding it would hold the event loop. S3 may return fewer keys than requested, too. */
+/**
+ * Ends a page early if encoding it would hold the event loop. S3 may return fewer keys than requested, too.
+ */
 export class PageSize {
   #entries: number;
   #escaped = 0;
@@ -58,7 +63,9 @@ export class PageSize {
 export const listObjects = (rows: Rows, bucket: string, question: ListRequest): Promise<Listing> =>
   listRows(rows, { table: objectTable, bucket, keyOf: (name) => name }, question);
 
-/** The rows of a bucket in one table. `keyOf` extracts the key from the part of a row id after `<bucket>/`. */
+/**
+ * The rows of a bucket in one table. `keyOf` extracts the key from the part of a row id after `<bucket>/`.
+ */
 interface Listable<Row> {
   readonly table: Table<Row>;
   readonly bucket: string;

@@ -1,6 +1,6 @@
 /**
- * Object Lock (S3 user guide, "Locking objects with Object Lock"). Neither a caller nor a lifecycle rule can remove a
- * locked version: `commitVersions` checks `isLocked` before each removal.
+ * Object Lock (S3 user guide, "Locking objects with Object Lock"). Neither a caller nor a lifecycle rule can
+ * remove a locked version: `commitVersions` checks `isLocked` before each removal.
  */
 
 import { parseIsoDate } from '../../../../base/clock.ts';
@@ -45,7 +45,9 @@ export function requestedLock(head: HttpHead): ObjectLock | undefined {
   };
 }
 
-/** Parses an ISO 8601 date into milliseconds since the epoch. Throws InvalidArgument for the argument `name`. */
+/**
+ * Parses an ISO 8601 date into milliseconds since the epoch. Throws InvalidArgument for the argument `name`.
+ */
 export function parseDate(text: string, name: string): number {
   const date = text.includes('T') ? parseIsoDate(text) : undefined;
   if (date === undefined)
@@ -66,8 +68,8 @@ export const lockActions = (lock: ObjectLock | undefined): readonly S3Action[] =
 ];
 
 /**
- * Checks a requested lock. Throws InvalidRequest if the bucket does not have Object Lock enabled, or InvalidArgument if
- * the retention does not end after `time`, the time of the request.
+ * Checks a requested lock. Throws InvalidRequest if the bucket does not have Object Lock enabled, or
+ * InvalidArgument if the retention does not end after `time`, the time of the request.
  */
 export function checkLockable(
   bucket: BucketLock | undefined,
@@ -80,8 +82,8 @@ export function checkLockable(
 }
 
 /**
- * Throws InvalidRequest if a body that will be locked comes without a digest, as S3 does (API reference, "PutObject"):
- * a damaged object could not be removed.
+ * Throws InvalidRequest if a body that will be locked comes without a digest, as S3 does (API reference,
+ * "PutObject"): a damaged object could not be removed.
  */
 export function requireDigest(
   body: 'Object' | 'Part',
@@ -98,8 +100,8 @@ export function requireDigest(
 export const missingLockConfiguration = () => invalidRequest('Bucket is missing Object Lock Configuration');
 
 /**
- * Returns the lock of a new object. The bucket's default retention applies unless one is requested, and counts from
- * `time`, in milliseconds since the epoch.
+ * Returns the lock of a new object. The bucket's default retention applies unless one is requested, and
+ * counts from `time`, in milliseconds since the epoch.
  */
 export function newLock(
   bucket: BucketLock | undefined,
@@ -121,8 +123,8 @@ interface Locked {
 }
 
 /**
- * Whether a legal hold or retention protects the version. `bypass` means that the caller requested a GOVERNANCE bypass
- * and is permitted it. Trusted time is used so that a clock jump cannot end a retention.
+ * Whether a legal hold or retention protects the version. `bypass` means that the caller requested a
+ * GOVERNANCE bypass and is permitted it. Trusted time is used so that a clock jump cannot end a retention.
  */
 export async function isLocked(
   { lock, modified }: Locked,
@@ -140,7 +142,10 @@ export const lockedObject = () => accessDenied('Access Denied because object pro
 /** Whether the request asks to bypass GOVERNANCE retention. This does not check the permission. */
 export const wantsBypass = (head: HttpHead): boolean => head.get(BYPASS)?.toLowerCase() === 'true';
 
-/** Throws InvalidArgument if a deletion has the bypass header, whatever its value, and the bucket has no Object Lock. */
+/**
+ * Throws InvalidArgument if a deletion has the bypass header, whatever its value, and the bucket has no
+ * Object Lock.
+ */
 export function checkBypassable(head: HttpHead, lock: BucketLock | undefined): void {
   if (lock === undefined && head.get(BYPASS) !== undefined)
     throw invalidArgument(`${BYPASS} is only applicable to Object Lock enabled buckets.`, BYPASS);
@@ -149,8 +154,8 @@ export function checkBypassable(head: HttpHead, lock: BucketLock | undefined): v
 export const BYPASS_ACTION = 's3:BypassGovernanceRetention';
 
 /**
- * Throws AccessDenied if `next` would shorten or remove an active retention, or change its mode. Only GOVERNANCE
- * retention can be bypassed.
+ * Throws AccessDenied if `next` would shorten or remove an active retention, or change its mode. Only
+ * GOVERNANCE retention can be bypassed.
  */
 export async function checkRetention(
   { lock, modified }: Locked,

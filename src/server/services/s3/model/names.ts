@@ -28,7 +28,10 @@ export const isAccessPoint = (name: string): boolean =>
 /** Percent-decodes a path. S3 reads `+` as a space in paths as well as in queries. Throws `URIError`. */
 export const decodePath = (encoded: string): string => decodeURIComponent(encoded.replaceAll('+', ' '));
 
-/** Decodes and checks a percent-encoded key. Segments such as `..` are safe, because no file is named after a key. */
+/**
+ * Decodes and checks a percent-encoded key. Segments such as `..` are safe, because no file is named after a
+ * key.
+ */
 export function decodeKey(encoded: string): string {
   let key: string;
   try {

@@ -11,9 +11,10 @@ import { contentTables } from './versions/version-rows.ts';
 const tablesOfBuckets: ReadonlySet<string> = new Set([...contentTables, uploadTable].map(({ name }) => name));
 
 /**
- * The rows as one call reads them. Row ids contain only a bucket's name, which another tenant can take during the call.
- * So each read rechecks the bucket afterwards, and rejects with NoSuchBucket unless it still has the same bucket key.
- * If another node can have replaced the bucket, the recheck first catches up with the change feed.
+ * The rows as one call reads them. Row ids contain only a bucket's name, which another tenant can take during
+ * the call. So each read rechecks the bucket afterwards, and rejects with NoSuchBucket unless it still has
+ * the same bucket key. If another node can have replaced the bucket, the recheck first catches up with the
+ * change feed.
  */
 export class PinnedRows implements Rows {
   readonly #rows: Rows;

@@ -26,7 +26,9 @@ export type BucketEncryption = (
 
 export const ownerships = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
 
-/** The setting that decides who owns the objects of a bucket. All but the first enable access control lists. */
+/**
+ * The setting that decides who owns the objects of a bucket. All but the first enable access control lists.
+ */
 export type Ownership = (typeof ownerships)[number];
 
 export const blockSettings = [
@@ -38,7 +40,10 @@ export const blockSettings = [
 
 export type PublicAccessBlock = Readonly<Record<(typeof blockSettings)[number], boolean>>;
 
-/** `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a bypass. */
+/**
+ * `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a
+ * bypass.
+ */
 export type LockMode = 'GOVERNANCE' | 'COMPLIANCE';
 
 /** The lock settings of a bucket whose objects can be locked. */
@@ -131,12 +136,18 @@ export interface ObjectRow {
   readonly wrap: Wrap;
   readonly earlier: readonly EarlierKey[];
   readonly head: string;
-  /** Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its binding. */
+  /**
+   * Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its
+   * binding.
+   */
   readonly headId?: string;
   readonly lock?: ObjectLock;
   /** The id of this version; absent for the version `null`. */
   readonly version?: string;
-  /** The position of a `null` version written while versioning was suspended. See `orderOf` in version-rows.ts. */
+  /**
+   * The position of a `null` version written while versioning was suspended. See `orderOf` in
+   * version-rows.ts.
+   */
   readonly order?: number;
   /** The location in a pack. Absent if the object has its own file. */
   readonly place?: PackLocation;
@@ -154,7 +165,10 @@ export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier'>> {
 export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
   [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
 
-/** Charges a row whose id begins with a bucket's name, and the content of its `size`, to the owner of that bucket. */
+/**
+ * Charges a row whose id begins with a bucket's name, and the content of its `size`, to the owner of that
+ * bucket.
+ */
 export const toBucketOfId: Charges<object> = {
   of: ({ id, value }) => ({
     bucket: id.slice(0, id.indexOf('/')),
@@ -221,7 +235,9 @@ export const bindingOf = (bucket: string, key: string, generation: string): Obje
   generation: Buffer.from(generation, 'hex'),
 });
 
-/** Returns where the content of an object or a part is stored. For a multipart object, that is its part list. */
+/**
+ * Returns where the content of an object or a part is stored. For a multipart object, that is its part list.
+ */
 export const contentFile = ({
   generation,
   gmac,

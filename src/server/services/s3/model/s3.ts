@@ -57,8 +57,9 @@ export interface S3 {
   readonly clock: Pick<Clock, 'now'>;
   readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
   /**
-   * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
-   * wrong, this is the last trusted time (server/platform/jobs/clock-guard.ts). `since` is when the version was written.
+   * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock
+   * may be wrong, this is the last trusted time (server/platform/jobs/clock-guard.ts). `since` is when the
+   * version was written.
    */
   readonly trustedTime: (since: number) => Promise<number>;
   /** The setting `regions`. If it is empty, the server accepts requests for all Regions. */
@@ -67,7 +68,9 @@ export interface S3 {
   readonly scheme: 'http' | 'https';
 }
 
-/** Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix. */
+/**
+ * Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix.
+ */
 export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
 
 export interface S3Target {
@@ -80,7 +83,9 @@ export interface S3Target {
   readonly from?: StoredBucket | undefined;
   /** For a batch operation, the objects for which the caller lacks permission. */
   readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
-  /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
+  /**
+   * Whether the caller is allowed another action on the request's target, or on another object in the bucket.
+   */
   may(action: S3Action, object?: ObjectFacts): Promise<boolean>;
   /** Like `may`, for the source of a copy. */
   mayFrom?(action: S3Action): Promise<boolean>;

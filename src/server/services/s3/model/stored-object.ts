@@ -39,7 +39,10 @@ export interface ObjectWithHead {
 export const bucketKeyOf = ({ id, value }: StoredBucket, { keys }: Pick<S3, 'keys'>) =>
   keys.bucketKey(value.account, value.key, { [CONTEXT_KEY]: bucketArn(id) });
 
-/** Caches decrypted heads for as long as their rows are cached. Decrypting them takes most of the time of a listing. */
+/**
+ * Caches decrypted heads for as long as their rows are cached. Decrypting them takes most of the time of a
+ * listing.
+ */
 const heads = new WeakMap<ObjectRow, ObjectHead>();
 
 /** Decrypts an object's head with the bucket key. Rejects with AlteredObject if it is not authentic. */
@@ -58,7 +61,10 @@ export async function openHead(
   return { row, head };
 }
 
-/** Returns the row. Throws NoSuchKey, NoSuchVersion, or MethodNotAllowed if the given version is a delete marker. */
+/**
+ * Returns the row. Throws NoSuchKey, NoSuchVersion, or MethodNotAllowed if the given version is a delete
+ * marker.
+ */
 export async function requireObject(
   bucket: StoredBucket,
   { key, version }: ObjectName,
@@ -149,7 +155,10 @@ export function openObjectKey(
   );
 }
 
-/** Throws if a customer-provided key is missing, wrong or unexpected. SSE-C requires the key even to read metadata. */
+/**
+ * Throws if a customer-provided key is missing, wrong or unexpected. SSE-C requires the key even to read
+ * metadata.
+ */
 export async function checkCustomerKey(
   bucket: StoredBucket,
   key: string,
@@ -223,7 +232,10 @@ async function openParts(
   }
 }
 
-/** Caches `readPartList`, which is slow for thousands of parts. Clients read such objects in many small ranges. */
+/**
+ * Caches `readPartList`, which is slow for thousands of parts. Clients read such objects in many small
+ * ranges.
+ */
 export async function partListOf(
   bucket: StoredBucket,
   key: string,
@@ -274,7 +286,8 @@ export async function contentsOf(
     return { ...contents, partFiles: list.parts.map((part) => part.generation) };
   } catch (error) {
     if (error instanceof BucketError || (error instanceof EngineError && !s3.content.packs)) throw error;
-    // A damaged part list must not prevent the deletion. In a folder, the next start removes the orphaned files.
+    // A damaged part list must not prevent the deletion. In a folder, the next start removes the orphaned
+    // files.
     return contents;
   }
 }
@@ -282,7 +295,9 @@ export async function contentsOf(
 /** The maximum number of lookups of an object that keeps being overwritten. */
 const TRIES = 5;
 
-/** Looks up the object and calls `use`. Retries if `use` fails because the object was overwritten or deleted. */
+/**
+ * Looks up the object and calls `use`. Retries if `use` fails because the object was overwritten or deleted.
+ */
 export async function useObject<T>(
   bucket: StoredBucket,
   name: ObjectName,

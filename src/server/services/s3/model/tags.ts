@@ -46,7 +46,9 @@ export function parseTagList(tags: readonly XmlNode[], limit: TagLimit): Tags {
   return checkTags(pairs, limit);
 }
 
-/** Parses `x-amz-tagging`, which is encoded like a query string. Returns undefined if it is absent or empty. */
+/**
+ * Parses `x-amz-tagging`, which is encoded like a query string. Returns undefined if it is absent or empty.
+ */
 export function parseTagHeader(text: string | undefined): Tags | undefined {
   if (text === undefined || text === '') return undefined;
   const pairs = text
@@ -77,7 +79,8 @@ const invalidHeader = (text: string) =>
   );
 
 /**
- * Returns the pairs as tags. Throws InvalidTag for a duplicate, invalid or reserved tag, or BadRequest for too many.
+ * Returns the pairs as tags. Throws InvalidTag for a duplicate, invalid or reserved tag, or BadRequest for
+ * too many.
  */
 export function checkTags(
   pairs: readonly (readonly [string, string])[],

@@ -2,7 +2,10 @@ import { uploadTable } from '../model/multipart/upload-rows.ts';
 import { dropParts, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
-/** S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has arrived. */
+/**
+ * S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has
+ * arrived.
+ */
 export const abortMultipartUpload = operation<string>('AbortMultipartUpload', {
   method: 'DELETE',
   on: 'object',

@@ -1,6 +1,7 @@
 /**
- * Reads of bucket settings that cannot be changed yet. They return the same as a new bucket on AWS, which matches how
- * buckets behave here. Clients query these settings routinely, and treat any other error as a failure.
+ * Reads of bucket settings that cannot be changed yet. They return the same as a new bucket on AWS, which
+ * matches how buckets behave here. Clients query these settings routinely, and treat any other error as a
+ * failure.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';

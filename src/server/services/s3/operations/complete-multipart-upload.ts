@@ -46,7 +46,10 @@ interface Input {
 const SIZE = 'x-amz-mp-object-size';
 const TYPE = 'x-amz-checksum-type';
 
-/** S3 API reference, "CompleteMultipartUpload". No content is copied: the object is stored as a list of its parts. */
+/**
+ * S3 API reference, "CompleteMultipartUpload". No content is copied: the object is stored as a list of its
+ * parts.
+ */
 export const completeMultipartUpload = operation<Input>('CompleteMultipartUpload', {
   method: 'POST',
   on: 'object',

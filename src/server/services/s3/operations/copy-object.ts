@@ -53,7 +53,9 @@ const TAG_DIRECTIVE = 'x-amz-tagging-directive';
 /** The same limit as for PutObject. Larger objects must be copied in parts. */
 const SOURCE_MAX = 5 * 1024 ** 3;
 
-/** S3 API reference, "CopyObject". The copy is re-encrypted, and shares neither file nor key with its source. */
+/**
+ * S3 API reference, "CopyObject". The copy is re-encrypted, and shares neither file nor key with its source.
+ */
 export const copyObject = operation<Input>('CopyObject', {
   method: 'PUT',
   on: 'object',
@@ -184,7 +186,9 @@ export const copyObject = operation<Input>('CopyObject', {
   },
 });
 
-/** Returns the source's tags. Throws AccessDenied unless the caller may read them and set them on the copy. */
+/**
+ * Returns the source's tags. Throws AccessDenied unless the caller may read them and set them on the copy.
+ */
 async function tagsToCopy(
   { head: { tags } }: ObjectWithHead,
   { version }: CopySource,
@@ -201,9 +205,9 @@ async function tagsToCopy(
 }
 
 /**
- * Refuses a copy of an object onto itself that changes nothing. S3 accepts it if it specifies a storage class, even the
- * same one, or a version, which is how older versions are restored. S3 skips this check if the bucket's encryption was
- * set explicitly.
+ * Refuses a copy of an object onto itself that changes nothing. S3 accepts it if it specifies a storage
+ * class, even the same one, or a version, which is how older versions are restored. S3 skips this check if
+ * the bucket's encryption was set explicitly.
  */
 function checkChanges({ source, asked, kept, storageClass, tags }: Input, { name, key }: S3Target): void {
   const changes = kept ?? asked.encryption ?? storageClass ?? source.version ?? tags;

@@ -114,8 +114,8 @@ const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: In
   Object.entries(tags).every(([key, value]) => bucket.tags?.[key] === value);
 
 /**
- * Returns the Region of the new bucket. One endpoint serves all Regions, so the default is the Region of the call. Only
- * a call to us-east-1 may choose another, and us-east-1 itself is not a valid constraint.
+ * Returns the Region of the new bucket. One endpoint serves all Regions, so the default is the Region of the
+ * call. Only a call to us-east-1 may choose another, and us-east-1 itself is not a valid constraint.
  */
 function regionOf(location: string | undefined, call: S3Call): Region {
   const isOpen = location === undefined || location === '' || PLACEHOLDER_REGIONS.includes(location);

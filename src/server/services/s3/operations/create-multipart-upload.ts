@@ -33,7 +33,9 @@ interface Input {
 const ALGORITHM = 'x-amz-checksum-algorithm';
 const TYPE = 'x-amz-checksum-type';
 
-/** S3 API reference, "CreateMultipartUpload". It generates the object key under which all parts are encrypted. */
+/**
+ * S3 API reference, "CreateMultipartUpload". It generates the object key under which all parts are encrypted.
+ */
 export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
   method: 'POST',
   on: 'object',

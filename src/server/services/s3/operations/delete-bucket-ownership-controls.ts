@@ -1,7 +1,9 @@
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
-/** S3 API reference, "DeleteBucketOwnershipControls". The bucket is then treated as one with `ObjectWriter`. */
+/**
+ * S3 API reference, "DeleteBucketOwnershipControls". The bucket is then treated as one with `ObjectWriter`.
+ */
 export const deleteBucketOwnershipControls = operation('DeleteBucketOwnershipControls', {
   method: 'DELETE',
   on: 'bucket',

@@ -33,7 +33,8 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
   versionAction: 's3:DeleteObjectVersion',
   readOnly: false,
   body: 'document',
-  // This fits 1,000 keys of 1,024 bytes. It is tight because the body is read before the signature is checked.
+  // This fits 1,000 keys of 1,024 bytes. It is tight because the body is read before the signature is
+  // checked.
   bodyLimit: 1.25 * 1024 ** 2,
   headers: { ...checksumHeaders, ...bypassHeaders },
   async decode({ head, body }) {
@@ -62,7 +63,8 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
       else
         asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
     }
-    // The call succeeds even if every object is refused, so its event has no error that would show the attempt.
+    // The call succeeds even if every object is refused, so its event has no error that would show the
+    // attempt.
     const [first] = refused.keys();
     if (first) call.record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
     const allowed = removals.filter((removal) => !refused.has(removal) && !malformed.has(removal));

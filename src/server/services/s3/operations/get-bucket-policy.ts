@@ -2,7 +2,9 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { noSuchBucketPolicy } from '../errors.ts';
 import { operation } from '../operation.ts';
 
-/** S3 API reference, "GetBucketPolicy". It returns JSON, with ARNs for the users and roles that still exist. */
+/**
+ * S3 API reference, "GetBucketPolicy". It returns JSON, with ARNs for the users and roles that still exist.
+ */
 export const getBucketPolicy = operation('GetBucketPolicy', {
   method: 'GET',
   on: 'bucket',

@@ -7,7 +7,9 @@ import {
   parseObjectRead,
 } from './shared/object-read.ts';
 
-/** S3 API reference, "HeadObject". Except under SSE-C, the object key is needed only to return the checksum. */
+/**
+ * S3 API reference, "HeadObject". Except under SSE-C, the object key is needed only to return the checksum.
+ */
 export const headObject = operation<ObjectReadRequest>('HeadObject', {
   method: 'HEAD',
   on: 'object',

@@ -84,8 +84,8 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
 });
 
 /**
- * Returns the position after which the listing resumes. Without an upload id, all uploads of the key are skipped. If
- * the key is within a common prefix, the whole prefix is skipped.
+ * Returns the position after which the listing resumes. Without an upload id, all uploads of the key are
+ * skipped. If the key is within a common prefix, the whole prefix is skipped.
  */
 function afterMarkers({ keyMarker, idMarker, prefix, delimiter }: Input): string {
   if (keyMarker === '') return '';

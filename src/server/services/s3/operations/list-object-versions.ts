@@ -153,7 +153,10 @@ async function list(input: Input, bucket: StoredBucket, s3: S3): Promise<Listing
   }
 }
 
-/** If the marker is a deleted `null` version, the listing restarts its key: duplicates are better than omissions. */
+/**
+ * If the marker is a deleted `null` version, the listing restarts its key: duplicates are better than
+ * omissions.
+ */
 async function orderOfMarker(
   { keyMarker, versionMarker }: Input,
   bucket: StoredBucket,

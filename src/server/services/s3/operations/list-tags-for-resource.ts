@@ -2,7 +2,9 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { operation } from '../operation.ts';
 import { accountOperation, RESOURCE_TAGS } from './shared/account-operation.ts';
 
-/** S3 Control API reference, "ListTagsForResource". Unlike GetBucketTagging, it succeeds if there are no tags. */
+/**
+ * S3 Control API reference, "ListTagsForResource". Unlike GetBucketTagging, it succeeds if there are no tags.
+ */
 export const listTagsForResource = operation('ListTagsForResource', {
   method: 'GET',
   ...accountOperation(RESOURCE_TAGS),

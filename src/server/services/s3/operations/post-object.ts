@@ -50,7 +50,10 @@ export const postObject = operation<Input>('PostObject', {
   },
 });
 
-/** Returns the redirect URL with bucket, key and ETag appended, or undefined if the form has no valid HTTP(S) URL. */
+/**
+ * Returns the redirect URL with bucket, key and ETag appended, or undefined if the form has no valid HTTP(S)
+ * URL.
+ */
 function redirectTo(
   form: Input['form'],
   { bucket, key, etag }: Readonly<Record<'bucket' | 'key' | 'etag', string>>,

@@ -3,7 +3,10 @@ import { checkPutAcl } from '../model/buckets/acl.ts';
 import { type RequestedAcl, requestedAcl } from '../model/buckets/acl-request.ts';
 import { operation } from '../operation.ts';
 
-/** S3 API reference, "PutBucketAcl". It changes nothing, because it accepts only the ACL that every bucket has. */
+/**
+ * S3 API reference, "PutBucketAcl". It changes nothing, because it accepts only the ACL that every bucket
+ * has.
+ */
 export const putBucketAcl = operation<RequestedAcl>('PutBucketAcl', {
   method: 'PUT',
   on: 'bucket',

@@ -43,7 +43,9 @@ export const putBucketLifecycleConfiguration = operation<Input>('PutBucketLifecy
   },
 });
 
-/** The setting has no effect without transitions. It is stored because clients read it back and compare it. */
+/**
+ * The setting has no effect without transitions. It is stored because clients read it back and compare it.
+ */
 function parseMinimumSize(text: string = minimumSizes[0]): MinimumSize {
   const known = minimumSizes.find((size) => size === text);
   if (known === undefined) throw invalidRequest(`Invalid TransitionDefaultMinimumObjectSize found: ${text}`);

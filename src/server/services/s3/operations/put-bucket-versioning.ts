@@ -14,7 +14,9 @@ interface Input {
   readonly status: NonNullable<BucketRow['versioning']>;
 }
 
-/** S3 API reference, "PutBucketVersioning". The exclusive lock waits for writes that use the previous setting. */
+/**
+ * S3 API reference, "PutBucketVersioning". The exclusive lock waits for writes that use the previous setting.
+ */
 export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
   method: 'PUT',
   on: 'bucket',

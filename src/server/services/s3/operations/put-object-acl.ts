@@ -11,7 +11,10 @@ interface Input {
   readonly version: string | undefined;
 }
 
-/** S3 API reference, "PutObjectAcl". It changes nothing, because it accepts only an ACL that grants no new access. */
+/**
+ * S3 API reference, "PutObjectAcl". It changes nothing, because it accepts only an ACL that grants no new
+ * access.
+ */
 export const putObjectAcl = operation<Input>('PutObjectAcl', {
   method: 'PUT',
   on: 'object',

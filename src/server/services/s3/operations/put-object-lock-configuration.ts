@@ -15,8 +15,8 @@ interface Input {
 }
 
 /**
- * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The exclusive lock
- * waits for writes that use the previous default retention.
+ * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The
+ * exclusive lock waits for writes that use the previous default retention.
  */
 export const putObjectLockConfiguration = operation<Input>('PutObjectLockConfiguration', {
   method: 'PUT',

@@ -1,6 +1,6 @@
 /**
- * Bucket settings that are not implemented. A request that disables one or sets its default succeeds, as on AWS. Any
- * other fails with NotImplemented and the name of the operation.
+ * Bucket settings that are not implemented. A request that disables one or sets its default succeeds, as on
+ * AWS. Any other fails with NotImplemented and the name of the operation.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';

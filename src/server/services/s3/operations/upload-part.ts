@@ -58,7 +58,9 @@ export const uploadPart = operation<Input>('UploadPart', {
   },
 });
 
-/** A part must use the upload's checksum algorithm. It may omit its checksum only if the type is FULL_OBJECT. */
+/**
+ * A part must use the upload's checksum algorithm. It may omit its checksum only if the type is FULL_OBJECT.
+ */
 function checkAlgorithm({ value }: StoredUpload, { checksum: given }: BodyChecks): void {
   if (value.checksum === undefined) return;
   const { algorithm, type } = value.checksum;

@@ -43,7 +43,10 @@ export const startStorageCheck = (check: StorageCheck) =>
     },
   });
 
-/** Returns the state of the latest check. Fails with NotFoundException if none has run since the server started. */
+/**
+ * Returns the state of the latest check. Fails with NotFoundException if none has run since the server
+ * started.
+ */
 export const describeStorageCheck = (check: StorageCheck) =>
   operatorOperation({
     name: 'DescribeStorageCheck',

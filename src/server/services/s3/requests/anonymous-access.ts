@@ -1,7 +1,7 @@
 /**
- * Unsigned requests. They are accepted only if the bucket policy might allow them; others are refused before anything
- * is written to disk. Accepted requests are authorised like any other and journalled for the bucket's owner, so they
- * are rate-limited.
+ * Unsigned requests. They are accepted only if the bucket policy might allow them; others are refused before
+ * anything is written to disk. Accepted requests are authorised like any other and journalled for the
+ * bucket's owner, so they are rate-limited.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -39,7 +39,10 @@ export class AnonymousAccess {
     this.#parts = parts;
   }
 
-  /** Admits the request with the anonymous caller, or rejects with ServiceError. It still has to be authorised. */
+  /**
+   * Admits the request with the anonymous caller, or rejects with ServiceError. It still has to be
+   * authorised.
+   */
   async accept(
     { createsBucket, body, action, versionAction = action }: S3Operation,
     { bucket: name, query }: RequestTarget,

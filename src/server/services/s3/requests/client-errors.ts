@@ -1,6 +1,6 @@
 /**
- * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so these faults
- * get other status codes. The cause is logged.
+ * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so
+ * these faults get other status codes. The cause is logged.
  */
 
 import type { ServiceError } from '../../../../base/errors.ts';
@@ -10,7 +10,10 @@ import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
 
-/** Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's limit to 403. */
+/**
+ * Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's
+ * limit to 403.
+ */
 export function clientErrorOf(error: ServiceError): ServiceError {
   const { cause } = error;
   if (cause instanceof AlteredObject)

@@ -1,4 +1,6 @@
-/** The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3"). */
+/**
+ * The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3").
+ */
 
 import type { ConditionValues } from '../../../../base/aws/call.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -14,7 +16,9 @@ export type ConditionsOf = (key: string) => ConditionValues | Promise<ConditionV
 const HEADER = /^s3:(x-amz-.+|if-match|if-none-match)$/;
 const ENCRYPTION = 'x-amz-server-side-encryption';
 const CUSTOMER = `${ENCRYPTION}-customer-`;
-/** Headers with secrets are hidden, because the author of a policy could guess them one character at a time. */
+/**
+ * Headers with secrets are hidden, because the author of a policy could guess them one character at a time.
+ */
 const SECRET_HEADER = /-encryption-customer-key|^x-amz-security-token$/;
 /** The values of these headers are accepted in any case, so policies see them in upper case. */
 const ANY_CASE_HEADER = /^x-amz-(?:storage-class|(?:metadata|tagging|object-annotation)-directive)$/;
@@ -40,9 +44,10 @@ interface Requested {
 }
 
 /**
- * Returns a lookup function for the request's condition keys, in lower case. `uploadHeader` returns an encryption header
- * of the request's multipart upload, since parts do not repeat them. `requested` returns values from the decoded input.
- * The keys that describe the signature are in server/platform/auth/request-context.ts.
+ * Returns a lookup function for the request's condition keys, in lower case. `uploadHeader` returns an
+ * encryption header of the request's multipart upload, since parts do not repeat them. `requested` returns
+ * values from the decoded input. The keys that describe the signature are in
+ * server/platform/auth/request-context.ts.
  */
 export const conditionsOf =
   (
@@ -81,7 +86,9 @@ export const conditionsOf =
     }
   };
 
-/** Adds the condition keys of the requested lock. `time` is the request time in milliseconds since the epoch. */
+/**
+ * Adds the condition keys of the requested lock. `time` is the request time in milliseconds since the epoch.
+ */
 export const withLock =
   (conditions: ConditionsOf, { retention, hold }: ObjectLock = {}, time: number): ConditionsOf =>
   (key) => {
@@ -99,7 +106,9 @@ export const withLock =
     }
   };
 
-/** Adds the facts and the tags of the object that is acted on. Tags are read only if a policy asks for them. */
+/**
+ * Adds the facts and the tags of the object that is acted on. Tags are read only if a policy asks for them.
+ */
 export const withObject =
   (
     conditions: ConditionsOf,

@@ -1,4 +1,6 @@
-/** Finds the operation for a request, and refuses headers and parameters that the operation does not support. */
+/**
+ * Finds the operation for a request, and refuses headers and parameters that the operation does not support.
+ */
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import {
   invalidArgument,
@@ -26,19 +28,23 @@ const commonHeaders: SupportedHeaders = {
   'x-amz-security-token': 'any',
   'x-amz-expected-bucket-owner': 'any',
 };
-/** A write must never ignore these headers. Object reads always evaluate them, and they do not apply to listings. */
+/**
+ * A write must never ignore these headers. Object reads always evaluate them, and they do not apply to
+ * listings.
+ */
 const CONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
 /** Client-defined parameters, which S3 ignores. The AWS SDKs send the operation's name as `x-id`. */
 const OWN = /^x-(?!amz-)/i;
 /**
- * A presigned URL always signs UNSIGNED-PAYLOAD. A hash in its query is refused, because it would not be checked.
+ * A presigned URL always signs UNSIGNED-PAYLOAD. A hash in its query is refused, because it would not be
+ * checked.
  */
 const QUERY_HASH = 'x-amz-content-sha256';
 const UNSIGNED = 'UNSIGNED-PAYLOAD';
 
 /**
- * Selects the operation by method, target and query. `copies` is true if the request has `x-amz-copy-source`. Throws
- * ServiceError if there is no such operation or a parameter is unsupported.
+ * Selects the operation by method, target and query. `copies` is true if the request has `x-amz-copy-source`.
+ * Throws ServiceError if there is no such operation or a parameter is unsupported.
  */
 export function findOperation(
   table: readonly S3Operation[],
@@ -88,7 +94,8 @@ function isKnown({ method, marker, query, body }: S3Operation, name: string): bo
   if (QUERY_CONDITIONS.includes(name)) return body !== 'form';
   if (name === marker?.[0] || query?.includes(name) || OWN.test(name)) return true;
   if (PRESIGNED.test(name) || name.startsWith('x-amz-')) return true;
-  // Version 2 of the AWS SDK for JavaScript repeats standard headers in presigned URLs. Only the headers count.
+  // Version 2 of the AWS SDK for JavaScript repeats standard headers in presigned URLs. Only the headers
+  // count.
   if (isKeptHeader(name.toLowerCase()) || name === 'Content-MD5') return true;
   return (method === 'GET' || method === 'HEAD') && !readParameters.has(name);
 }
@@ -103,8 +110,8 @@ const notAllowed = (method: string): RestXmlError =>
   ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].includes(method) ? notImplemented(method) : methodNotAllowed();
 
 /**
- * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless. Ignoring one
- * could change the meaning of the request.
+ * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless.
+ * Ignoring one could change the meaning of the request.
  */
 export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head'>): void {
   const supported = headersOf.getOrInsertComputed(row, () => ({ ...commonHeaders, ...row.headers }));

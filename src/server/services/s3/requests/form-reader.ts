@@ -1,4 +1,7 @@
-/** Parses multipart/form-data (RFC 7578) as S3 does: fields first, then a file. Anything after the file is ignored. */
+/**
+ * Parses multipart/form-data (RFC 7578) as S3 does: fields first, then a file. Anything after the file is
+ * ignored.
+ */
 import { incompleteBody } from '../../../platform/api/rest-xml/error.ts';
 import { malformedForm, requestTimeout, tooManyFields } from '../errors.ts';
 
@@ -21,7 +24,10 @@ const LINE_END = Buffer.from('\r\n');
 const HEAD_END = Buffer.from('\r\n\r\n');
 const NOTHING = Buffer.alloc(0);
 
-/** Buffers the fields and streams the file. The fields are read before authentication, so their size is limited. */
+/**
+ * Buffers the fields and streams the file. The fields are read before authentication, so their size is
+ * limited.
+ */
 export class FormReader {
   readonly #chunks: AsyncIterator<Buffer>;
   /** Ends each part. */
@@ -65,7 +71,8 @@ export class FormReader {
   async #isLastDelimiter(): Promise<boolean> {
     while (this.#buffered.length < LINE_END.length) await this.#receiveFields();
     if (this.#buffered.toString('latin1', 0, 2) === '--') return true;
-    // Skip white space after the delimiter. Keep the line end: if the part has no headers, it starts HEAD_END.
+    // Skip white space after the delimiter. Keep the line end: if the part has no headers, it starts
+    // HEAD_END.
     const at = this.#buffered.indexOf(LINE_END);
     if (at > 0 && /^[ \t]+$/.test(this.#buffered.toString('latin1', 0, at)))
       this.#buffered = this.#buffered.subarray(at);

@@ -1,6 +1,7 @@
 /**
- * Headers that clients send but that have no effect on S3. The list comes from the service model and from captured
- * requests, which test/server/services/s3/clients.test.ts replays. All other unsupported headers are refused.
+ * Headers that clients send but that have no effect on S3. The list comes from the service model and from
+ * captured requests, which test/server/services/s3/clients.test.ts replays. All other unsupported headers are
+ * refused.
  */
 
 import type { SupportedHeaders } from '../model/s3.ts';
@@ -25,7 +26,8 @@ const table: readonly IgnoredHeaders[] = [
       'x-amz-request-payer': ['requester'],
       // Objects are never archived, so none has a restore status.
       'x-amz-optional-object-attributes': ['RestoreStatus'],
-      // There are no annotations to copy, no notification targets to validate, and no other bucket namespaces.
+      // There are no annotations to copy, no notification targets to validate, and no other bucket
+      // namespaces.
       'x-amz-object-annotation-directive': ['COPY', 'EXCLUDE'],
       'x-amz-skip-destination-validation': ['true', 'false'],
       'x-amz-bucket-namespace': ['global'],
@@ -70,8 +72,8 @@ export function isSupported(headers: SupportedHeaders, name: string, value: stri
 }
 
 /**
- * Parameters of GET and HEAD that S3 acts on (its service model), so an operation must support them. S3 ignores
- * all others, which browsers and caches add.
+ * Parameters of GET and HEAD that S3 acts on (its service model), so an operation must support them. S3
+ * ignores all others, which browsers and caches add.
  */
 export const readParameters: ReadonlySet<string> = new Set([
   ...['abac', 'accelerate', 'acl', 'analytics', 'annotation', 'annotation-prefix', 'annotationName'],

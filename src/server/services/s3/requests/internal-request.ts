@@ -11,7 +11,10 @@ import { findOperation } from './find-operation.ts';
 /** The body of a response, if it has one. */
 export type S3Document = Pick<S3Answer, 'xml' | 'json'>;
 
-/** Returns the operation's name and decoded input. `target` is the encoded path and query. Throws ServiceError. */
+/**
+ * Returns the operation's name and decoded input. `target` is the encoded path and query. Throws
+ * ServiceError.
+ */
 export async function internalRequest(
   method: string,
   target: string,

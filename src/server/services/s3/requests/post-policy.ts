@@ -1,6 +1,6 @@
 /**
- * The policy of a form: which fields it may have, and how large its file may be. Source: S3 API reference, "Creating a
- * POST policy"; the messages are recorded answers of S3.
+ * The policy of a form: which fields it may have, and how large its file may be. Source: S3 API reference,
+ * "Creating a POST policy"; the messages are recorded answers of S3.
  */
 import { accessDenied, invalidPolicyDocument } from '../errors.ts';
 
@@ -22,9 +22,9 @@ const ANY_SIZE: SizeRange = { min: 0, max: Number.POSITIVE_INFINITY };
 const FREE = /^(?:policy|awsaccesskeyid|signature|x-amz-signature|x-ignore-.*|x-amz-checksum-.*)$/;
 
 /**
- * Checks a form against its policy, and returns the allowed file size. `encoded` is the base64 policy, whose signature
- * MUST already be verified. `fields` has lowercase names and includes the target bucket. Throws AccessDenied if the
- * form violates the policy, or InvalidPolicyDocument if the policy is malformed.
+ * Checks a form against its policy, and returns the allowed file size. `encoded` is the base64 policy, whose
+ * signature MUST already be verified. `fields` has lowercase names and includes the target bucket. Throws
+ * AccessDenied if the form violates the policy, or InvalidPolicyDocument if the policy is malformed.
  */
 export function checkPostPolicy(encoded: string, fields: Fields, now: number): SizeRange {
   const { expiration, conditions } = parse(encoded);

@@ -47,7 +47,9 @@ export class PostedForm implements Payload {
     this.#reader = new FormReader(source, boundary);
   }
 
-  /** The size of the file once it has been read. Until then, the length of the body serves as an upper bound. */
+  /**
+   * The size of the file once it has been read. Until then, the length of the body serves as an upper bound.
+   */
   get length(): number {
     return this.verified ? this.#size : this.#bodyLength;
   }

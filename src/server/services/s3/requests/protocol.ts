@@ -277,7 +277,9 @@ export class S3Protocol implements Protocol {
   }
 }
 
-/** Returns the text with the request's credential: the Authorization header, the query, or the empty string. */
+/**
+ * Returns the text with the request's credential: the Authorization header, the query, or the empty string.
+ */
 function credentialText(head: HttpHead): string {
   const header = head.get('authorization');
   if (header !== undefined) return header;

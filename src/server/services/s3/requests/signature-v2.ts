@@ -1,6 +1,7 @@
 /**
- * URLs with Signature Version 2 (S3 user guide, "Signing and authenticating REST requests"). It signs only some
- * parameters, so a URL is refused if its operation reads any other: docs/internals/decisions/signature-version-2.md.
+ * URLs with Signature Version 2 (S3 user guide, "Signing and authenticating REST requests"). It signs only
+ * some parameters, so a URL is refused if its operation reads any other:
+ * docs/internals/decisions/signature-version-2.md.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { SignedV2 } from '../../../platform/auth/authenticator.ts';
@@ -30,7 +31,10 @@ export const withoutSignatureV2 = (target: RequestTarget): RequestTarget => ({
   query: new Map([...target.query].filter(([name]) => !ownParameters.includes(name))),
 });
 
-/** Checks the expiry and returns the signature, not yet verified. `now` is in milliseconds. Throws ServiceError. */
+/**
+ * Checks the expiry and returns the signature, not yet verified. `now` is in milliseconds. Throws
+ * ServiceError.
+ */
 export function parsePresignedV2(
   row: S3Operation,
   sent: HttpHead,
@@ -65,7 +69,10 @@ export function parsePresignedV2(
   };
 }
 
-/** Throws if an unsigned parameter could select or change the operation. That is so for most operations on buckets. */
+/**
+ * Throws if an unsigned parameter could select or change the operation. That is so for most operations on
+ * buckets.
+ */
 function checkCovered(
   { name, on, marker, requires, query: read = [] }: S3Operation,
   { query }: RequestTarget,
@@ -82,7 +89,8 @@ function signedQuery({ query }: RequestTarget): string {
   const pairs = signedParameters.flatMap((name) => {
     const value = query.get(name);
     if (value === undefined) return [];
-    // Values are signed unescaped, so the holder of a URL could hide another parameter in one, or whole signed lines.
+    // Values are signed unescaped, so the holder of a URL could hide another parameter in one, or whole
+    // signed lines.
     if (value.includes('\n') || signedParameters.some((other) => value.includes(`&${other}`)))
       throw needsVersion4(`this value of ${name}`);
     return value === '' ? name : `${name}=${value}`;

@@ -9,7 +9,9 @@ import { findRole, trustTarget } from './assume-role.ts';
 const DEFAULT_DURATION = 3600;
 const ACTION = 'sts:AssumeRoleWithWebIdentity';
 
-/** STS API reference, "AssumeRoleWithWebIdentity". Once the token is verified, only the trust policy decides. */
+/**
+ * STS API reference, "AssumeRoleWithWebIdentity". Once the token is verified, only the trust policy decides.
+ */
 export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
   accepts: 'all',
   readOnly: true,
@@ -18,7 +20,8 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
     const role = await findRole(directory, input.RoleArn);
     const { provider = '', audience = '', subject = '', claims = [] } = caller.webIdentity ?? {};
     const issuer = provider.toLowerCase();
-    // AWS exposes claims only for some issuers. Expose them for all, so that a Deny on a claim always takes effect.
+    // AWS exposes claims only for some issuers. Expose them for all, so that a Deny on a claim always takes
+    // effect.
     const values = new Map<string, ConditionValues>([
       ...Array.from(claims, ([name, value]) => [`${issuer}:${name}`, value] as const),
       [`${issuer}:aud`, [audience]],

@@ -14,7 +14,9 @@ import { operation } from '../sts.ts';
 const DEFAULT_DURATION = 3600;
 const MAX_CHAINED = 3600;
 
-/** STS API reference, "AssumeRole". The role's trust policy is evaluated together with the caller's policies. */
+/**
+ * STS API reference, "AssumeRole". The role's trust policy is evaluated together with the caller's policies.
+ */
 export const assumeRole = operation('AssumeRole', {
   accepts: 'all',
   readOnly: true,
@@ -88,8 +90,8 @@ function transitiveOf({ Tags = [], TransitiveTagKeys = [] }: AssumeRoleRequest):
 }
 
 /**
- * A chained session cannot override the transitive tags or the source identity that it inherits (IAM user guide, "Pass
- * session tags in AWS STS").
+ * A chained session cannot override the transitive tags or the source identity that it inherits (IAM user
+ * guide, "Pass session tags in AWS STS").
  */
 function refuseOverrides(
   { Tags = [], TransitiveTagKeys = [], SourceIdentity }: AssumeRoleRequest,
@@ -122,8 +124,9 @@ const TRUSTS_NOBODY =
   '{"Statement":{"Effect":"Allow","Principal":{"AWS":"AROA000000000000"},"Action":"sts:*"}}';
 
 /**
- * Returns the target to authorise for assuming a role. A nonexistent role is refused like one that does not trust the
- * caller, which hides whether it exists. `ofRequest` supplies the request's condition values, except for tags.
+ * Returns the target to authorise for assuming a role. A nonexistent role is refused like one that does not
+ * trust the caller, which hides whether it exists. `ofRequest` supplies the request's condition values,
+ * except for tags.
  */
 export function trustTarget(
   action: string,

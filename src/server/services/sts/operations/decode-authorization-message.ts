@@ -5,8 +5,9 @@ import { invalidAuthorizationMessage } from '../errors.ts';
 import { operation } from '../sts.ts';
 
 /**
- * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages, here or on
- * AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the journal.
+ * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages,
+ * here or on AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the
+ * journal.
  */
 export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage', {
   accepts: 'all',
@@ -23,7 +24,9 @@ export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage'
   },
 });
 
-/** Formats the explanation as AWS does. `failures` lists the Allow statements whose conditions were not met. */
+/**
+ * Formats the explanation as AWS does. `failures` lists the Allow statements whose conditions were not met.
+ */
 function decoded({
   Principal = '',
   PrincipalId = '',

@@ -3,7 +3,9 @@ import { noResource } from '../../../platform/service/resolvers.ts';
 import { invalid } from '../errors.ts';
 import { operation } from '../sts.ts';
 
-/** STS API reference, "GetAccessKeyInfo". Returns the account of a long-term access key, even an inactive one. */
+/**
+ * STS API reference, "GetAccessKeyInfo". Returns the account of a long-term access key, even an inactive one.
+ */
 export const getAccessKeyInfo = operation('GetAccessKeyInfo', {
   accepts: 'all',
   readOnly: true,

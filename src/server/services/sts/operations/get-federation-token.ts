@@ -8,8 +8,8 @@ const DEFAULT_DURATION = 43_200;
 const MAX_OF_ROOT = 3600;
 
 /**
- * STS API reference, "GetFederationToken". Without session policies, the federated user has only the access that
- * resource policies grant to it directly.
+ * STS API reference, "GetFederationToken". Without session policies, the federated user has only the access
+ * that resource policies grant to it directly.
  */
 export const getFederationToken = operation('GetFederationToken', {
   accepts: 'all',
@@ -20,7 +20,8 @@ export const getFederationToken = operation('GetFederationToken', {
     const tags = { resource: undefined, added: Tags, removed: undefined };
     const target = { resource, account, conditions: (key: string) => tagCondition(key, tags) };
     const targets = [{ ...target, action: 'sts:GetFederationToken' }];
-    // Policies can grant access by tag, so tags need a permission (IAM user guide, "Pass session tags in AWS STS").
+    // Policies can grant access by tag, so tags need a permission (IAM user guide, "Pass session tags in AWS
+    // STS").
     if (Tags.length > 0) targets.push({ ...target, action: 'sts:TagSession' });
     return { resolved: () => null, targets };
   },

@@ -7,7 +7,9 @@ import { operation } from '../sts.ts';
 const DEFAULT_DURATION = 43_200;
 const MAX_OF_ROOT = 3600;
 
-/** STS API reference, "GetSessionToken": temporary credentials of the caller itself. No permission is needed. */
+/**
+ * STS API reference, "GetSessionToken": temporary credentials of the caller itself. No permission is needed.
+ */
 export const getSessionToken = operation('GetSessionToken', {
   accepts: 'all',
   readOnly: true,

@@ -16,8 +16,8 @@ const TAGS = { min: 100, max: 500 } as const;
 const MAX_BATCHES = 10;
 
 /**
- * Resource Groups Tagging API reference, "GetResources". It needs no permission on the resources themselves. Without
- * tag policies every resource is compliant.
+ * Resource Groups Tagging API reference, "GetResources". It needs no permission on the resources themselves.
+ * Without tag policies every resource is compliant.
  */
 export const getResources = operation('GetResources', {
   on: noResource,

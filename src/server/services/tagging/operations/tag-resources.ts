@@ -2,7 +2,10 @@ import { noResource } from '../../../platform/service/resolvers.ts';
 import { changeEach } from '../change-each.ts';
 import { operation } from '../tagging.ts';
 
-/** Resource Groups Tagging API reference, "TagResources". The caller needs permission to tag each resource too. */
+/**
+ * Resource Groups Tagging API reference, "TagResources". The caller needs permission to tag each resource
+ * too.
+ */
 export const tagResources = operation('TagResources', {
   on: noResource,
   accepts: 'all',

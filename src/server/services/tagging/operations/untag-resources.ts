@@ -2,7 +2,10 @@ import { noResource } from '../../../platform/service/resolvers.ts';
 import { changeEach } from '../change-each.ts';
 import { operation } from '../tagging.ts';
 
-/** Resource Groups Tagging API reference, "UntagResources". The caller needs permission to untag each resource too. */
+/**
+ * Resource Groups Tagging API reference, "UntagResources". The caller needs permission to untag each resource
+ * too.
+ */
 export const untagResources = operation('UntagResources', {
   on: noResource,
   accepts: 'all',

@@ -40,7 +40,10 @@ const keyNamed = (proxy: Stored<ProxyRecord> | undefined, wanted: string): Exter
   return undefined;
 };
 
-/** Authorises the call as `action` on the KMS key. Only the key's policy can allow it: the caller has no other. */
+/**
+ * Authorises the call as `action` on the KMS key. Only the key's policy can allow it: the caller has no
+ * other.
+ */
 export const onExternalKey =
   (action: `kms:${'DescribeKey' | 'Encrypt' | 'Decrypt'}`): Resolver<model.MetadataRequest, FoundKey, Xks> =>
   async ({ externalKeyId, requestMetadata }, call, xks) => {

@@ -33,7 +33,10 @@ const errors = {
     new ServiceError('UnsupportedOperationException', `${what} is not supported.`),
 };
 
-/** The specification's name and status for each error. Any other is a ValidationException or an InternalException. */
+/**
+ * The specification's name and status for each error. Any other is a ValidationException or an
+ * InternalException.
+ */
 const wireErrors: ReadonlyMap<string, readonly [status: number, name?: string]> = new Map([
   ['InvalidStateException', [400]],
   ['KMSInvalidStateException', [400, 'InvalidStateException']],
@@ -70,7 +73,10 @@ function parsePath({ path, query }: HttpHead) {
   return account && region && query === '' ? { account, region, name, externalKeyId, action } : undefined;
 }
 
-/** Accepts only credentials of the proxy in the path. The scope has AWS's Region, which need not be the proxy's. */
+/**
+ * Accepts only credentials of the proxy in the path. The scope has AWS's Region, which need not be the
+ * proxy's.
+ */
 function proxyAuthenticator({ rows, engine, clock, kms }: Xks): Authenticator {
   const sessionKeys = () => [];
   const verifier = new SigV4Verifier({ rows, engine, clock, sessionKeys, credentials: proxyCredentials });

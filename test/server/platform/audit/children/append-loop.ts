@@ -1,4 +1,7 @@
-/** Appends to the journal in argv[2] until it is killed, 16 at a time, and every fourth in a commit; prints each id once it is durable. */
+/**
+ * Appends to the journal in argv[2] until it is killed, 16 at a time, and every fourth in a commit; prints
+ * each id once it is durable.
+ */
 import { join } from 'node:path';
 import { openSqliteStore } from '../../../../../src/server/platform/database/sqlite/store.ts';
 import { openJournal } from '../../../../support/journal.ts';

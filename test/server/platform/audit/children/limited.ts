@@ -1,6 +1,6 @@
 /**
- * Appends to the journal in argv[2] until no more fits in a file, then waits until it is told on standard input
- * that there is room again. Prints acknowledged ids, and `!` with what happened.
+ * Appends to the journal in argv[2] until no more fits in a file, then waits until it is told on standard
+ * input that there is room again. Prints acknowledged ids, and `!` with what happened.
  */
 import { once } from 'node:events';
 import { JournalError } from '../../../../../src/server/platform/audit/contract.ts';

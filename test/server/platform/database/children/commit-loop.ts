@@ -1,6 +1,7 @@
 /**
- * Commits rows `<prefix>/<n>` with batches of the same name, eight at a time, and writes each name to standard
- * output once its commit was answered: until it is killed, or a commit fails, whose code it writes as `!code`.
+ * Commits rows `<prefix>/<n>` with batches of the same name, eight at a time, and writes each name to
+ * standard output once its commit was answered: until it is killed, or a commit fails, whose code it writes
+ * as `!code`.
  */
 import { writeSync } from 'node:fs';
 import { StoreError } from '../../../../../src/server/platform/database/contract.ts';

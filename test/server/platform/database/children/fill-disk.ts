@@ -1,6 +1,6 @@
 /**
- * Run with a folder on a tiny file system: fills it, and shows that a full disk refuses commits, keeps what was
- * answered, and is over once there is space again. Prints one line of JSON.
+ * Run with a folder on a tiny file system: fills it, and shows that a full disk refuses commits, keeps what
+ * was answered, and is over once there is space again. Prints one line of JSON.
  */
 import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** An external key store on a running server: the commands of its page, custody, monitoring, rewrapping and a restore. */
+/**
+ * An external key store on a running server: the commands of its page, custody, monitoring, rewrapping and a
+ * restore.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

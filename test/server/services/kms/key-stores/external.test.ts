@@ -1,4 +1,4 @@
-/** External key stores against a fake proxy. Calls that must succeed have a long deadline, so that load cannot fail them. */
+/** External key stores against a fake proxy. Deadlines are long, so that load cannot fail a call. */
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';

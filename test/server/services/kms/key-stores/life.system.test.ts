@@ -114,7 +114,8 @@ test('a ciphertext with any changed bit is refused', async () => {
       CiphertextBlob: altered,
       EncryptionContext: context,
     });
-    // With another account or key id in it, it is like one of another Region's key. Byte 2 makes no account id.
+    // With another account or key id in it, it is like one of another Region's key. Byte 2 makes no account
+    // id.
     const namesAnother = at === 1 || (at > 2 && at < 24);
     assert.equal(code, namesAnother ? 'AccessDeniedException' : 'InvalidCiphertextException', `byte ${at}`);
   }

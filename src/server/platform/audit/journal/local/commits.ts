@@ -1,6 +1,7 @@
 /**
- * The batches of commits, which are rows of SQLite until they are numbered. Each acknowledged one also stays in memory,
- * so a writer of the database cannot take it from a running server, and numbering need not verify it.
+ * The batches of commits, which are rows of SQLite until they are numbered. Each acknowledged one also stays
+ * in memory, so a writer of the database cannot take it from a running server, and numbering need not verify
+ * it.
  */
 import type { LogBatch } from '../../../database/contract.ts';
 import type { SqliteStore } from '../../../database/sqlite/store.ts';
@@ -11,7 +12,10 @@ export type BatchTable = Pick<SqliteStore, 'batchIds' | 'batches' | 'dropBatches
 export class CommittedBatches {
   readonly #table: BatchTable;
   readonly #acknowledged = new Map<bigint, WaitingBatch>();
-  /** The numbered batches that SQLite still has. Their deletion is not awaited, because an erasure can delay it. */
+  /**
+   * The numbered batches that SQLite still has. Their deletion is not awaited, because an erasure can delay
+   * it.
+   */
   readonly #dropping = new Set<bigint>();
 
   constructor(table: BatchTable) {

@@ -1,6 +1,7 @@
 /**
- * Every file of the local store is a sequence of frames: docs/internals/formats/journal-local.md, "Frames". The checksum finds
- * torn and damaged frames, and the magic number lets a reader continue after one. Only MACs protect against forgery.
+ * Every file of the local store is a sequence of frames: docs/internals/formats/journal-local.md, "Frames".
+ * The checksum finds torn and damaged frames, and the magic number lets a reader continue after one. Only
+ * MACs protect against forgery.
  */
 import { crc32 } from 'node:zlib';
 

@@ -1,7 +1,7 @@
 /**
- * A file for durable appends. Space is preallocated in the background, as zeros that records later overwrite. Such a
- * write does not change the file's size, so the file system need not commit metadata with it, which takes most of the
- * time of a small append.
+ * A file for durable appends. Space is preallocated in the background, as zeros that records later overwrite.
+ * Such a write does not change the file's size, so the file system need not commit metadata with it, which
+ * takes most of the time of a small append.
  */
 import { constants, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -47,8 +47,9 @@ export class PreallocatedFile {
   }
 
   /**
-   * Writes on this thread, and returns how many bytes are durable. Waking a thread of the pool, and being woken by it,
-   * costs a lone caller more than its write. But all other work waits meanwhile, so a slow write ends this for a while.
+   * Writes on this thread, and returns how many bytes are durable. Waking a thread of the pool, and being
+   * woken by it, costs a lone caller more than its write. But all other work waits meanwhile, so a slow write
+   * ends this for a while.
    */
   #writeIfFast(bytes: Buffer, position: number): number {
     const began = performance.now();
@@ -60,7 +61,8 @@ export class PreallocatedFile {
   }
 
   /**
-   * Preallocates space after `end`, the end of the records. Never fails: without the space, writes only take longer.
+   * Preallocates space after `end`, the end of the records. Never fails: without the space, writes only take
+   * longer.
    */
   preallocate(end: number): void {
     const size = Math.min(Math.max(end, PREALLOCATE_MIN), PREALLOCATE_MAX);

@@ -1,6 +1,7 @@
 /**
- * Repairs a segment of the local store: docs/internals/formats/journal-local.md, "Repair". It has no key, so it can keep a block
- * only if it finds its header and MAC, and data that matches them. Other entries are replaced by placeholders.
+ * Repairs a segment of the local store: docs/internals/formats/journal-local.md, "Repair". It has no key, so
+ * it can keep a block only if it finds its header and MAC, and data that matches them. Other entries are
+ * replaced by placeholders.
  */
 import { hash } from 'node:crypto';
 import type { JournalEntry } from '../../contract.ts';

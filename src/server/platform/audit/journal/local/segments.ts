@@ -1,6 +1,7 @@
 /**
- * The blocks of the local store, in one append-only file for each segment: docs/internals/formats/journal-local.md, "Segments".
- * A closed segment also has an index, which repeats the description of each block. It is only a cache.
+ * The blocks of the local store, in one append-only file for each segment:
+ * docs/internals/formats/journal-local.md, "Segments". A closed segment also has an index, which repeats the
+ * description of each block. It is only a cache.
  */
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
@@ -76,7 +77,9 @@ export class SegmentFiles implements BlockSource {
   readonly #head: () => Pick<Head, 'segment' | 'size'>;
   readonly #isWriter: boolean;
   readonly #loading = new TaskQueue();
-  /** The most recently used segment is last. `size` is that of the journal up to which its places are known. */
+  /**
+   * The most recently used segment is last. `size` is that of the journal up to which its places are known.
+   */
   readonly #cache = new Map<number, { readonly places: BlockPlace[]; size: number }>();
 
   /** Blocks beyond `head` are ignored, because their extension has not finished, and may never. */
@@ -163,8 +166,8 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * Writes blocks durably after the last one that the head includes, and cuts off whatever followed it. Returns a
-   * function that MUST be called in the turn in which the head begins to include them.
+   * Writes blocks durably after the last one that the head includes, and cuts off whatever followed it.
+   * Returns a function that MUST be called in the turn in which the head begins to include them.
    */
   async append(segment: number, blocks: readonly NewBlock[]): Promise<() => void> {
     const isNew = blocks[0]?.first === segment;

@@ -1,9 +1,11 @@
 /**
- * The spool makes the batches of calls durable until they are numbered: docs/internals/formats/journal-local.md, "Spool".
+ * The spool makes the batches of calls durable until they are numbered:
+ * docs/internals/formats/journal-local.md, "Spool".
  *
- * A call waits for one write to one file. The batch also stays in memory, so only a start reads the spool. Two files
- * take turns, and each is overwritten from its beginning once all its batches are numbered. Such a write changes no
- * metadata of the file system, which makes it fast. Frames that are left from an earlier turn have old ids.
+ * A call waits for one write to one file. The batch also stays in memory, so only a start reads the spool.
+ * Two files take turns, and each is overwritten from its beginning once all its batches are numbered. Such a
+ * write changes no metadata of the file system, which makes it fast. Frames that are left from an earlier
+ * turn have old ids.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -75,7 +77,10 @@ export class Spool {
     return a.last >= b.last ? new Spool(a, b, waiting) : new Spool(b, a, waiting);
   }
 
-  /** Resolves when the batch is durable. Calls MUST NOT overlap. The next batch overwrites one that has failed. */
+  /**
+   * Resolves when the batch is durable. Calls MUST NOT overlap. The next batch overwrites one that has
+   * failed.
+   */
   async append(id: bigint, { data, mac }: LogBatch): Promise<void> {
     if (this.#current.end >= TURN_BYTES && this.#isNumbered(this.#other)) {
       [this.#current, this.#other] = [this.#other, this.#current];

@@ -1,11 +1,12 @@
 /**
  * The journal's store in a data folder: docs/internals/formats/journal-local.md.
  *
- * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's transaction. That of
- * any other call is in the spool. Both get their ids from one counter, so numbering can merge them in the order in which
- * they were sent. A writer of the database chooses ids too, so an id that leaves this store also names its place.
- * An extension writes its blocks, and then replaces the head file, which is its commit point. Batches are deleted
- * afterwards. If a kill comes between, numbering finds them again, and drops them as repeats.
+ * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's
+ * transaction. That of any other call is in the spool. Both get their ids from one counter, so numbering can
+ * merge them in the order in which they were sent. A writer of the database chooses ids too, so an id that
+ * leaves this store also names its place. An extension writes its blocks, and then replaces the head file,
+ * which is its commit point. Batches are deleted afterwards. If a kill comes between, numbering finds them
+ * again, and drops them as repeats.
  *
  * The head is not in SQLite, because a database that is put back must not take the journal back with it.
  */
@@ -43,7 +44,9 @@ const SEGMENT_BLOCKS = 8192;
 const MAX_LEAD = 2n ** 32n;
 const EVIDENCE_BYTES = 64 * MIB;
 
-/** The content of the head file. `spooled` is the id of the last batch of the spool that the head includes. */
+/**
+ * The content of the head file. `spooled` is the id of the last batch of the spool that the head includes.
+ */
 export interface HeadFile extends HeadRow {
   readonly head: Head;
   readonly spooled: bigint;
@@ -88,8 +91,8 @@ const merge = (committed: readonly WaitingBatch[], spooled: readonly WaitingBatc
 type Database = BatchTable & Pick<SqliteStore, 'cut'>;
 
 /**
- * Opens the store in `folder`. A segment is closed when its events have `segmentBytes` before compression. Rejects with
- * JournalError `corrupt` if its end is damaged. The caller MUST hold the data folder's lock.
+ * Opens the store in `folder`. A segment is closed when its events have `segmentBytes` before compression.
+ * Rejects with JournalError `corrupt` if its end is damaged. The caller MUST hold the data folder's lock.
  */
 export async function openLocalStore(
   folder: string,
@@ -128,7 +131,8 @@ class LocalStore implements JournalStore {
     const names = await readdir(this.#folder);
     await this.#checkSegments(segmentsIn(names));
     for (const name of names) if (name.endsWith('.new')) await rm(join(this.#folder, name));
-    // A killed server may have left a head that is not durable yet, and the spool is about to drop what it includes.
+    // A killed server may have left a head that is not durable yet, and the spool is about to drop what it
+    // includes.
     await syncFolder(this.#folder);
     const spooled = this.#head?.spooled ?? 0n;
     const committed = await this.#committed.ids();
@@ -155,7 +159,10 @@ class LocalStore implements JournalStore {
     );
   }
 
-  /** Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it was sent. */
+  /**
+   * Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it
+   * was sent.
+   */
   async readBatches([, newest]: BatchRange) {
     const ids = await this.#committed.ids();
     const spooled = [...this.#spool.waiting];
@@ -271,7 +278,10 @@ class LocalStore implements JournalStore {
     this.isSegmentFull = bytes >= this.#segmentBytes || places.length >= SEGMENT_BLOCKS;
   }
 
-  /** Removes the blocks of an unfinished extension. It may have replaced the head file too, so that comes first. */
+  /**
+   * Removes the blocks of an unfinished extension. It may have replaced the head file too, so that comes
+   * first.
+   */
   async #rollBack(head: HeadFile): Promise<void> {
     await this.#writeHead(head);
     const { segment, size } = head.head;

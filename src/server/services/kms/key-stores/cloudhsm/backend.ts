@@ -1,6 +1,6 @@
 /**
- * KMS keys with their material in the HSMs of a cluster (docs/internals/formats/ciphertext.md, scheme 2). Each use is one call
- * to one HSM, which derives a key for each message itself.
+ * KMS keys with their material in the HSMs of a cluster (docs/internals/formats/ciphertext.md, scheme 2).
+ * Each use is one call to one HSM, which derives a key for each message itself.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { KeyUse } from '../../../../../base/aws/call.ts';
@@ -124,8 +124,8 @@ const associatedData = ({ name }: HsmMaterial, context: Uint8Array): Buffer => B
 const ciphertextOf = ({ name }: HsmMaterial, sealed: Uint8Array): Buffer => Buffer.concat([name, sealed]);
 
 /**
- * Splits a ciphertext into the HSM's part and its associated data. Throws InvalidCiphertextException if it names
- * another key.
+ * Splits a ciphertext into the HSM's part and its associated data. Throws InvalidCiphertextException if it
+ * names another key.
  */
 function splitCiphertext(material: HsmMaterial, ciphertext: Uint8Array, context: Uint8Array) {
   const blob = Buffer.from(ciphertext.buffer, ciphertext.byteOffset, ciphertext.byteLength);

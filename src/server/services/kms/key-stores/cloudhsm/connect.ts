@@ -1,9 +1,10 @@
 /**
- * Connects a key store: logs in to its cluster as `kmsuser`, and replaces that user's password by one that only
- * Lockholm has.
+ * Connects a key store: logs in to its cluster as `kmsuser`, and replaces that user's password by one that
+ * only Lockholm has.
  *
- * The order is: store the new password, set it in the HSMs, then replace the old one in the database. After an
- * interruption at any point one of the two stored passwords is valid, and the next attempt finds out which.
+ * The order is: store the new password, set it in the HSMs, then replace the old one in the database. After
+ * an interruption at any point one of the two stored passwords is valid, and the next attempt finds out
+ * which.
  */
 
 import type { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
@@ -30,8 +31,8 @@ import type { StoreParts } from './stores.ts';
 const RETRY_MS = 3_000;
 
 /**
- * Runs the connect job, unless a later attempt superseded it. A failed login marks the store FAILED, and schedules a
- * retry if the cause is temporary.
+ * Runs the connect job, unless a later attempt superseded it. A failed login marks the store FAILED, and
+ * schedules a retry if the cause is temporary.
  */
 export async function connectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
   const stored = await findConnectingStore(timer, parts);
@@ -51,7 +52,8 @@ export async function connectStore(timer: AttemptTimer, parts: StoreParts): Prom
 }
 
 /**
- * Returns the store if this attempt is still the latest one. A store that failed for a temporary reason is retried too.
+ * Returns the store if this attempt is still the latest one. A store that failed for a temporary reason is
+ * retried too.
  */
 async function findConnectingStore(
   { account, region, storeId, attempt }: AttemptTimer,
@@ -94,8 +96,8 @@ async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Pr
 }
 
 /**
- * Marks a connected store as failed after its HSMs refused the password, because it was changed or the user was
- * deleted. The password is not tried again, not even after a restart.
+ * Marks a connected store as failed after its HSMs refused the password, because it was changed or the user
+ * was deleted. The password is not tried again, not even after a restart.
  */
 export async function markPasswordRefused(
   { account, region, id, attempt }: KeyStoreRecord,

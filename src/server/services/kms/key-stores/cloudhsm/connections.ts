@@ -1,4 +1,7 @@
-/** The connection pools of connected stores. They are opened on first use after a start, and closed by a disconnect. */
+/**
+ * The connection pools of connected stores. They are opened on first use after a start, and closed by a
+ * disconnect.
+ */
 
 import type { AccountRegion } from '../../../../../base/ids.ts';
 import type { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';

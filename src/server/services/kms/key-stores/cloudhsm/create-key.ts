@@ -1,6 +1,6 @@
 /**
- * Creates the material of a KMS key in the HSMs: an AES-256 key of `kmsuser` that is never extractable. Its label is
- * the id of the KMS key.
+ * Creates the material of a KMS key in the HSMs: an AES-256 key of `kmsuser` that is never extractable. Its
+ * label is the id of the KMS key.
  */
 import { createHash } from 'node:crypto';
 import type { KeyId } from '../../../../../base/ids.ts';
@@ -18,7 +18,9 @@ type HsmKey = ReplyOf<'generateKey'>['key'];
 
 const USAGE = keyUsages.indexOf('kms' satisfies KeyUsage);
 
-/** Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors. */
+/**
+ * Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors.
+ */
 export async function createHsmKey(
   store: KeyStoreRecord,
   keyId: KeyId,
@@ -57,6 +59,9 @@ function requireNeverExtractable({ neverExtractable, owner, origin, usage }: Hsm
     throw new Error('an HSM created a key that does not match the request');
 }
 
-/** Derives the material id from key id and lineage. It does not depend on the key bytes, which never leave the HSMs. */
+/**
+ * Derives the material id from key id and lineage. It does not depend on the key bytes, which never leave the
+ * HSMs.
+ */
 export const hsmMaterialId = (keyId: string, lineage: string): string =>
   createHash('sha256').update(`lockholm/hsm-material/1\0${keyId}\0${lineage}`).digest('hex');

@@ -1,6 +1,6 @@
 /**
- * Makes the HSMs discard the password of `kmsuser`. An HSM that was not connected with the others may still accept
- * it, so each of those is asked directly, and Lockholm keeps the password until all have answered.
+ * Makes the HSMs discard the password of `kmsuser`. An HSM that was not connected with the others may still
+ * accept it, so each of those is asked directly, and Lockholm keeps the password until all have answered.
  */
 
 import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
@@ -14,7 +14,10 @@ import type { Login } from './login.ts';
 import { readStoreReceipt } from './receipt.ts';
 import type { StoreParts } from './stores.ts';
 
-/** Has the HSM discard the password, and returns the credential with the verified receipt. Closes the connection. */
+/**
+ * Has the HSM discard the password, and returns the credential with the verified receipt. Closes the
+ * connection.
+ */
 export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Promise<DiscardedCredential> {
   const { receipt, time, notReached } = await discard(login);
   const state = notReached.length === 0 ? 'discarded' : 'unheard';
@@ -40,7 +43,9 @@ export async function discardPasswordAtRemaining(
   return { ...credential, state, notReached, ...(later.length > 0 && { later }) };
 }
 
-/** `refuses`: the HSM accepts no stored password, so it has already received the change from another member. */
+/**
+ * `refuses`: the HSM accepts no stored password, so it has already received the change from another member.
+ */
 async function askMember(
   hsm: HsmMember,
   store: KeyStoreRecord,

@@ -1,10 +1,10 @@
 /**
- * Disconnects a key store. The HSMs set the password of `kmsuser` to a random value that they do not keep, and sign a
- * receipt; then Lockholm erases the old password. The state stays DISCONNECTING until every HSM of the cluster has
- * changed it.
+ * Disconnects a key store. The HSMs set the password of `kmsuser` to a random value that they do not keep,
+ * and sign a receipt; then Lockholm erases the old password. The state stays DISCONNECTING until every HSM of
+ * the cluster has changed it.
  *
- * A kill between the reply of the HSM and the commit loses the receipt. The HSMs then refuse the stored passwords,
- * which are destroyed in any case, and the store records that there is no receipt.
+ * A kill between the reply of the HSM and the commit loses the receipt. The HSMs then refuse the stored
+ * passwords, which are destroyed in any case, and the store records that there is no receipt.
  */
 
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -28,7 +28,10 @@ import type { StoreParts } from './stores.ts';
 /** The pause before the HSMs are asked again. */
 const RETRY_MS = 3_000;
 
-/** Runs the disconnect job, unless a later attempt superseded it. It is rescheduled while HSMs are unreachable. */
+/**
+ * Runs the disconnect job, unless a later attempt superseded it. It is rescheduled while HSMs are
+ * unreachable.
+ */
 export async function disconnectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
   const { account, region, storeId, attempt } = timer;
   const stored = await parts.keyStores.get({ account, region }, storeId);
@@ -70,15 +73,18 @@ const waitForMembers = (
   rows.commit(joinChanges(putKeyStore(stored, { credential }), timers.disconnectAt(stored.value, until)));
 
 /**
- * A password from the tenant that was never used to log in still belongs to the tenant, and is kept for the next
- * connect.
+ * A password from the tenant that was never used to log in still belongs to the tenant, and is kept for the
+ * next connect.
  */
 async function mayHaveLoggedIn(store: KeyStoreRecord, { credentials }: StoreParts): Promise<boolean> {
   if (!holdsCredential(store)) return false;
   return store.credential.state === 'own' || (await credentials.find(store, 'next')) !== undefined;
 }
 
-/** If the HSMs refuse the stored passwords, or there are no HSMs, the store is disconnected. Otherwise it must wait. */
+/**
+ * If the HSMs refuse the stored passwords, or there are no HSMs, the store is disconnected. Otherwise it must
+ * wait.
+ */
 async function withoutLogin(
   stored: StoredKeyStore,
   failure: ConnectionFailure,

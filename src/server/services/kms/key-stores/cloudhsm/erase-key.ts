@@ -1,6 +1,6 @@
 /**
- * Deletes keys in the HSMs that can be reached. Material may remain in other HSMs, and remains in the backups of the
- * cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
+ * Deletes keys in the HSMs that can be reached. Material may remain in other HSMs, and remains in the backups
+ * of the cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
  */
 import { assertDefined, parseKeyId } from '../../../../../base/ids.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
@@ -43,7 +43,10 @@ export async function eraseKey(
 const ORPHAN_RETRY_MS = 3_600_000;
 const PAGE = 10;
 
-/** Deletes the key that the HSMs generated for a KMS key whose creation then failed, or that they missed the deletion of. */
+/**
+ * Deletes the key that the HSMs generated for a KMS key whose creation then failed, or that they missed the
+ * deletion of.
+ */
 export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StoreParts): Promise<void> {
   const { storeId, keyId } = timer;
   const id = assertDefined(parseKeyId(keyId), 'key id');

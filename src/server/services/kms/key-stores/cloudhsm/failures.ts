@@ -68,8 +68,9 @@ export class NotConnected extends HsmError {
 }
 
 /**
- * Converts an HSM error to the KMS error for the caller. The message includes the cause, because for keys in custom key
- * stores this is "a general failure with many possible causes" (KMS API reference, "KMSInvalidStateException").
+ * Converts an HSM error to the KMS error for the caller. The message includes the cause, because for keys in
+ * custom key stores this is "a general failure with many possible causes" (KMS API reference,
+ * "KMSInvalidStateException").
  */
 export function keyUseError(error: unknown, keyArn: string): unknown {
   if (!(error instanceof HsmError)) return error;

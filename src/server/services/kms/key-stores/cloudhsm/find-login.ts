@@ -22,7 +22,10 @@ export type FoundLogin = StoredLogin | { readonly failure: ConnectionFailure };
 
 export type Password = readonly [CredentialName, string];
 
-/** An exclusive login is retried, because the HSM takes a moment to notice that a killed process has disconnected. */
+/**
+ * An exclusive login is retried, because the HSM takes a moment to notice that a killed process has
+ * disconnected.
+ */
 const ALONE_TRIES = 10;
 const ALONE_MS = 200;
 
@@ -63,7 +66,8 @@ export async function storedPasswords(
 }
 
 /**
- * Logs in to one HSM with the first password that it accepts. The caller closes the connection. Rejects with HsmError.
+ * Logs in to one HSM with the first password that it accepts. The caller closes the connection. Rejects with
+ * HsmError.
  */
 export async function logInTo(
   hsm: HsmMember,

@@ -1,4 +1,6 @@
-/** Logs in to one HSM as `kmsuser`, after the HSM has proved that it is unlocked and in the store's cluster. */
+/**
+ * Logs in to one HSM as `kmsuser`, after the HSM has proved that it is unlocked and in the store's cluster.
+ */
 import { RENEW_COMMAND } from '../../../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../../../keys/hsm/client/connection.ts';
 import {
@@ -24,8 +26,8 @@ export interface Login {
 const DEADLINE_MS = 4_000;
 
 /**
- * Connects to an HSM and verifies its identity. Rejects with HsmError `unavailable` or `untrusted`, or `state` if the
- * HSM is locked or its certificate has expired.
+ * Connects to an HSM and verifies its identity. Rejects with HsmError `unavailable` or `untrusted`, or
+ * `state` if the HSM is locked or its certificate has expired.
  */
 export async function connectToHsm(
   { address, clusterKey, certification, refusal }: HsmMember,
@@ -40,7 +42,8 @@ export async function connectToHsm(
       : clusterCertificate,
     clusterKey,
     clusterId,
-    // Accept a locked or expired HSM here, to distinguish it from one of another cluster. Nothing is sent to it.
+    // Accept a locked or expired HSM here, to distinguish it from one of another cluster. Nothing is sent to
+    // it.
     allowLocked: true,
     allowExpired: true,
   };
@@ -59,7 +62,10 @@ export async function connectToHsm(
   );
 }
 
-/** Logs in as `kmsuser`. With `alone`, fails if another client is logged in as that user. Rejects with HsmError. */
+/**
+ * Logs in as `kmsuser`. With `alone`, fails if another client is logged in as that user. Rejects with
+ * HsmError.
+ */
 export async function logIn(connection: HsmConnection, password: string, alone: boolean): Promise<Login> {
   const { role, session } = await connection.call('login', { user: KMS_USER, password, alone });
   if (userRoles[role] !== 'crypto-user')

@@ -1,4 +1,7 @@
-/** The connection of a key store to one HSM of its cluster. A lost connection is retried, with exponential backoff. */
+/**
+ * The connection of a key store to one HSM of its cluster. A lost connection is retried, with exponential
+ * backoff.
+ */
 
 import { exponentialBackoff } from '../../../../../base/scheduling/retry.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
@@ -7,7 +10,10 @@ import { isRefusal } from './failures.ts';
 import { connectToHsm, type Login, logIn, type Trusted } from './login.ts';
 
 const pauseAfter = exponentialBackoff(100, 1_000);
-/** The pause after a refusal is long: a retry rarely helps, and wrong passwords count against this server's address. */
+/**
+ * The pause after a refusal is long: a retry rarely helps, and wrong passwords count against this server's
+ * address.
+ */
 const REFUSED_MS = 60_000;
 const MAX_REFUSALS = 2;
 

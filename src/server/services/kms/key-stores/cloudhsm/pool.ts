@@ -1,6 +1,6 @@
 /**
- * The connections of a key store to the HSMs of its cluster. A call goes to the HSM with the fewest pending calls. If
- * that HSM exits, locks or hangs meanwhile, the call is retried on another.
+ * The connections of a key store to the HSMs of its cluster. A call goes to the HSM with the fewest pending
+ * calls. If that HSM exits, locks or hangs meanwhile, the call is retried on another.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { repeat } from '../../../../../base/scheduling/repeat.ts';
@@ -20,7 +20,9 @@ export interface PoolParts {
   /** Kept in memory only here, while the store is connected. */
   readonly password: string;
   readonly warn: Warn;
-  /** Called when no HSM accepts the user and at least one refuses the credentials, possibly more than once. */
+  /**
+   * Called when no HSM accepts the user and at least one refuses the credentials, possibly more than once.
+   */
   readonly refused: (refusal: HsmError) => void;
 }
 
@@ -67,7 +69,10 @@ export class StorePool {
     return this.#parts.store.attempt;
   }
 
-  /** Returns the ids of all HSMs that may have keys of the store, even former members. Undefined if they are unknown. */
+  /**
+   * Returns the ids of all HSMs that may have keys of the store, even former members. Undefined if they are
+   * unknown.
+   */
   async holders(): Promise<readonly string[] | undefined> {
     const { store, clusters } = this.#parts;
     const cluster = await clusters.find(store, store.clusterId);
@@ -199,7 +204,10 @@ export class StorePool {
   }
 }
 
-/** Whether a connection to the HSM may stay. It ends at the expiry, so that the outage does not wait for a restart. */
+/**
+ * Whether a connection to the HSM may stay. It ends at the expiry, so that the outage does not wait for a
+ * restart.
+ */
 const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is?.address.host === was.address.host &&
   is.address.port === was.address.port &&
@@ -210,7 +218,8 @@ const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is.certification?.trustAnchor === was.certification?.trustAnchor;
 
 /**
- * Creates an error that explains how to unlock the HSMs. It reaches the KMS caller, as the tenant has the unlock code.
+ * Creates an error that explains how to unlock the HSMs. It reaches the KMS caller, as the tenant has the
+ * unlock code.
  */
 const allLocked = ({ clusterId, region }: KeyStoreRecord): HsmError =>
   new HsmError(

@@ -16,7 +16,9 @@ function listOf(networks: readonly string[]): BlockList {
   return list;
 }
 
-/** IANA's special-purpose address registries (RFC 6890), multicast, and the address of Azure's host services. */
+/**
+ * IANA's special-purpose address registries (RFC 6890), multicast, and the address of Azure's host services.
+ */
 const special = listOf([
   ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '168.63.129.16', '169.254.0.0/16'],
   ...['172.16.0.0/12', '192.0.0.0/24', '192.0.2.0/24', '192.88.99.0/24', '192.168.0.0/16', '198.18.0.0/15'],
@@ -51,8 +53,8 @@ export function allowedAddresses(
 const direct = new Resolver({ timeout: 1000, tries: 1 });
 
 /**
- * Resolves a host name. The system's resolver blocks one of a few shared threads, so only the names that the operator
- * listed may use it. Others are sent to the name servers directly.
+ * Resolves a host name. The system's resolver blocks one of a few shared threads, so only the names that the
+ * operator listed may use it. Others are sent to the name servers directly.
  */
 export async function resolveHost(
   host: string,

@@ -1,6 +1,6 @@
 /**
- * KMS keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). The engine encrypts first, and the proxy
- * encrypts the result, so neither can decrypt alone.
+ * KMS keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). The engine encrypts
+ * first, and the proxy encrypts the result, so neither can decrypt alone.
  */
 
 import { HEADER_SIZE, NAME_SIZE, SCHEME_ENGINE } from '../../../../../keys/engine/protocol/ciphertext.ts';
@@ -13,7 +13,9 @@ import { associatedData, encodeCiphertext, parseCiphertext } from './ciphertext.
 import { ProxyFailure, rethrowFor } from './failures.ts';
 import type { ExternalKeyUse, XksProxies } from './proxies.ts';
 
-/** Creates the backend for keys of origin EXTERNAL_KEY_STORE. It refuses a use that no call of KMS asked for. */
+/**
+ * Creates the backend for keys of origin EXTERNAL_KEY_STORE. It refuses a use that no call of KMS asked for.
+ */
 export function externalBackend(
   engine: KeyBackend<TokenMaterial>,
   keyStores: KeyStores,
@@ -35,7 +37,8 @@ export function externalBackend(
     const key = await externalKey(material, call);
     const { reply, use } = await engine.use<'encrypt' | 'generateDataKey'>(material.inner, request);
     try {
-      // The nonce stays in the header, so that a proxy cannot answer with the inner layer of another ciphertext.
+      // The nonce stays in the header, so that a proxy cannot answer with the inner layer of another
+      // ciphertext.
       const header = Buffer.concat([name, reply.ciphertext.subarray(NAME_SIZE, HEADER_SIZE)]);
       const inner = reply.ciphertext.subarray(HEADER_SIZE);
       const outer = await proxies.encrypt(key, inner, associatedData(header, request.context));

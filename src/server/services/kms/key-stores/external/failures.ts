@@ -1,4 +1,6 @@
-/** How a call to an XKS proxy fails, and what KMS then answers (XKS proxy API specification, "Error codes"). */
+/**
+ * How a call to an XKS proxy fails, and what KMS then answers (XKS proxy API specification, "Error codes").
+ */
 
 import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
@@ -6,7 +8,9 @@ import { ServiceError } from '../../../../../base/errors.ts';
 interface FailureRow {
   /** The proxy's own message is never shown, because it is not trusted. */
   readonly message: string;
-  /** The error of CreateCustomKeyStore and UpdateCustomKeyStore. Default: XksProxyInvalidResponseException. */
+  /**
+   * The error of CreateCustomKeyStore and UpdateCustomKeyStore. Default: XksProxyInvalidResponseException.
+   */
   readonly store?: string;
   /** The error of CreateKey. Default: CustomKeyStoreInvalidStateException. */
   readonly key?: string;
@@ -21,7 +25,8 @@ const INVALID_KEY = 'XksKeyInvalidConfigurationException';
 const PROXY = 'The external key store proxy';
 
 const rows = {
-  // A forbidden address gets this message too, so that tenants cannot probe the names of the operator's network.
+  // A forbidden address gets this message too, so that tenants cannot probe the names of the operator's
+  // network.
   unreachable: {
     message:
       'AWS KMS cannot communicate with the external key store proxy. This might be a transient network issue. If you see this error repeatedly, verify that your external key store proxy is active and is connected to the network, and that its endpoint URI is correct in your external key store.',
@@ -149,6 +154,9 @@ export const rethrowFor =
     throw error instanceof ProxyFailure ? error.toServiceError(during) : error;
   };
 
-/** Returns whether an error was caused by a proxy that failed rather than refused, so that a retry can succeed. */
+/**
+ * Returns whether an error was caused by a proxy that failed rather than refused, so that a retry can
+ * succeed.
+ */
 export const isProxyOutage = (error: unknown): boolean =>
   error instanceof ProxyFailure ? !error.isRefusal : error instanceof Error && isProxyOutage(error.cause);

@@ -1,4 +1,7 @@
-/** The four calls of the XKS proxy API specification, version 1.0.3. No member of a reply is used before it is checked. */
+/**
+ * The four calls of the XKS proxy API specification, version 1.0.3. No member of a reply is used before it is
+ * checked.
+ */
 import { hash } from 'node:crypto';
 import aws4 from 'aws4';
 import type { Call } from '../../../../../base/aws/call.ts';
@@ -61,7 +64,10 @@ export class XksProxies {
     return password;
   }
 
-  /** GetHealthStatus. Resolves if an instance of the external key manager is available. The store need not exist yet. */
+  /**
+   * GetHealthStatus. Resolves if an instance of the external key manager is available. The store need not
+   * exist yet.
+   */
   checkHealth(store: ExternalStoreRecord, { requestId, operation }: Cause): Promise<void> {
     const requestMetadata = { kmsRequestId: requestId, kmsOperation: operation };
     const work = this.#post(store, '/health', { requestMetadata }).then(({ ekmFleetDetails: fleet }) => {

@@ -1,4 +1,7 @@
-/** The life cycle of an external key store (KMS API reference, "CreateCustomKeyStore" and the operations after it). */
+/**
+ * The life cycle of an external key store (KMS API reference, "CreateCustomKeyStore" and the operations after
+ * it).
+ */
 import { hash } from 'node:crypto';
 import type {
   CreateCustomKeyStoreRequest,
@@ -29,7 +32,9 @@ import { ProxyFailure, rethrowFor } from './failures.ts';
 
 const TYPE = 'EXTERNAL_KEY_STORE';
 
-/** Creates a disconnected store if its proxy answers, and returns its id. A repeated request gets the same id. */
+/**
+ * Creates a disconnected store if its proxy answers, and returns its id. A repeated request gets the same id.
+ */
 export async function createExternalStore(
   input: CreateCustomKeyStoreRequest,
   call: KmsCall,
@@ -66,7 +71,10 @@ export async function createExternalStore(
   return store.id;
 }
 
-/** Changes a store if its proxy accepts the new settings. Only a change of the endpoint needs a disconnected store. */
+/**
+ * Changes a store if its proxy accepts the new settings. Only a change of the endpoint needs a disconnected
+ * store.
+ */
 export async function updateExternalStore(
   input: UpdateCustomKeyStoreRequest,
   call: KmsCall,

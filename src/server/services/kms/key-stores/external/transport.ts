@@ -1,4 +1,7 @@
-/** HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no redirect. */
+/**
+ * HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no
+ * redirect.
+ */
 import { constants, hash } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
@@ -56,7 +59,10 @@ class Pools extends Agent {
     return pool;
   }
 
-  /** At the limit the largest pool gives way, so that one tenant cannot force a handshake on each call of the others. */
+  /**
+   * At the limit the largest pool gives way, so that one tenant cannot force a handshake on each call of the
+   * others.
+   */
   override keepSocketAlive(socket: Duplex) {
     const pools = Object.values(this.freeSockets).map((each) => each ?? []);
     if (pools.reduce((sum, { length }) => sum + length, 0) >= this.#maxIdle) {
@@ -130,7 +136,9 @@ export class ProxyTransport {
     };
   }
 
-  /** The socket connects to the addresses that were checked, so a name that changes its address gains nothing. */
+  /**
+   * The socket connects to the addresses that were checked, so a name that changes its address gains nothing.
+   */
   #checkedLookup(entry: AllowedProxy | undefined): LookupFunction {
     return (host, { all }, done) =>
       void this.#network

@@ -1,6 +1,6 @@
 /**
- * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and only such
- * a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
+ * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and
+ * only such a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
  */
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../../../base/clock.ts';
@@ -24,7 +24,10 @@ interface UnusedContent {
   readonly isDeleting?: true;
 }
 
-/** The id is the generation of an upload, or random for released content. A restore fills a new prefix, which has none. */
+/**
+ * The id is the generation of an upload, or random for released content. A restore fills a new prefix, which
+ * has none.
+ */
 export const unusedContentTable = defineTable<UnusedContent>({
   name: 'unused-content',
   sinceSchema: 9,
@@ -69,7 +72,8 @@ export function bucketStore(
         finish: async (sealedManifest) => void (await writer.finish(sealedManifest)),
       };
     },
-    // A row from a folder's backup may name a pack, but the restore has given its content an object of its own.
+    // A row from a folder's backup may name a pack, but the restore has given its content an object of its
+    // own.
     locate: ({ generation }) => bucket.locate(generation),
     isMissing: () => false,
     async adopt(generation) {
@@ -91,7 +95,10 @@ export interface Collection {
   readonly rows: Rows;
   /** A trusted time, in milliseconds since the epoch. */
   readonly now: number;
-  /** How long unused content is kept, in milliseconds. Transfers in progress may need it, and so may the original of a copy. */
+  /**
+   * How long unused content is kept, in milliseconds. Transfers in progress may need it, and so may the
+   * original of a copy.
+   */
   readonly graceMs: number;
   /** When the last dispute ended. The time before it does not count for `graceMs`. */
   readonly settled: number;

@@ -32,7 +32,10 @@ export const contentBucketOf = (settings: ObjectSettings): BucketSettings | unde
         credentials: settings.objectsCredentials,
       };
 
-/** Returns the generation that a reference names, or undefined if it does not refer to the content of an object. */
+/**
+ * Returns the generation that a reference names, or undefined if it does not refer to the content of an
+ * object.
+ */
 export function generationOf({ path, range, generation }: FileRef): string | undefined {
   const name = range === 'whole' ? path.slice(path.lastIndexOf('/') + 1) : generation;
   return path.startsWith('objects/') && GENERATION.test(name ?? '') ? name : undefined;
@@ -64,7 +67,9 @@ export class ContentBucket {
     };
   }
 
-  /** The object appears whole when the sink finishes, or not at all. `prepare` runs before the first request. */
+  /**
+   * The object appears whole when the sink finishes, or not at all. `prepare` runs before the first request.
+   */
   sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
     const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);
     async function* chunks(): AsyncGenerator<Uint8Array> {

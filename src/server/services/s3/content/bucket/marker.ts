@@ -11,7 +11,10 @@ export interface Marker {
 }
 
 export const MARKER_KEY = 'owner.json';
-/** Relative to the data folder. A restore leaves its marker there, because it cannot write rows without the seal. */
+/**
+ * Relative to the data folder. A restore leaves its marker there, because it cannot write rows without the
+ * seal.
+ */
 export const RESTORED_MARKER = `objects/${MARKER_KEY}`;
 /** No server has this lease, so none deletes anything. */
 export const DISPUTED = 'disputed';

@@ -1,13 +1,15 @@
 /**
  * Decides whether this server may use a prefix, and whether it may delete from it.
  *
- * A copy of the server has the same rows, so its deletions could destroy objects of the original. The marker in the bucket
- * therefore has a lease, which the leader replaces hourly. Two servers choose different leases, so one of them finds a lease
- * that it does not know, and marks the prefix as disputed. Each lease is committed an hour before it is written to the marker,
- * so a failover that loses the last commits still knows it.
+ * A copy of the server has the same rows, so its deletions could destroy objects of the original. The marker
+ * in the bucket therefore has a lease, which the leader replaces hourly. Two servers choose different leases,
+ * so one of them finds a lease that it does not know, and marks the prefix as disputed. Each lease is
+ * committed an hour before it is written to the marker, so a failover that loses the last commits still knows
+ * it.
  *
- * A copy whose original is off finds nothing, and a reboot looks the same. A clone of a running machine does not even
- * start, so no process knows that it alone has some content. All unused content is therefore kept for weeks (bucket-store.ts).
+ * A copy whose original is off finds nothing, and a reboot looks the same. A clone of a running machine does
+ * not even start, so no process knows that it alone has some content. All unused content is therefore kept
+ * for weeks (bucket-store.ts).
  */
 
 import { randomUUID } from 'node:crypto';
@@ -29,7 +31,10 @@ export interface PrefixClaim extends Marker {
   readonly settled?: number;
 }
 
-/** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
+/**
+ * One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the
+ * prefix.
+ */
 export const claimTable = defineTable<PrefixClaim>({
   name: 'content-claim',
   sinceSchema: 9,
@@ -42,7 +47,10 @@ export const claimTable = defineTable<PrefixClaim>({
   charges: 'none',
 });
 
-/** The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the epoch. */
+/**
+ * The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the
+ * epoch.
+ */
 export const contentProviderTable = defineTable<{ readonly since: number }>({
   name: 'content-provider',
   sinceSchema: 9,
@@ -72,8 +80,10 @@ export class Ownership {
     this.#rows = rows;
   }
 
-  /** Records the claim and its provider. This MUST precede the first content that the server sends there. It conflicts
-   * if another node has begun the first claim meanwhile. */
+  /**
+   * Records the claim and its provider. This MUST precede the first content that the server sends there. It
+   * conflicts if another node has begun the first claim meanwhile.
+   */
   async record(marker: Marker, previous: string | null, now: number): Promise<void> {
     const { url, endpoint } = this.#bucket.settings;
     const provider = await this.#rows.get(contentProviderTable, endpoint);
@@ -109,12 +119,18 @@ export class Ownership {
     throw notEmpty(client);
   }
 
-  /** Resolves with true if the marker is this server's. If a copy has replaced it, this marks the prefix as disputed. */
+  /**
+   * Resolves with true if the marker is this server's. If a copy has replaced it, this marks the prefix as
+   * disputed.
+   */
   async verify(): Promise<boolean> {
     return (await this.#findOwn()) !== undefined;
   }
 
-  /** Like `verify`, for the leader. It also writes the marker, with the next lease if that is due at the time `now`. */
+  /**
+   * Like `verify`, for the leader. It also writes the marker, with the next lease if that is due at the time
+   * `now`.
+   */
   async renew(now: number): Promise<boolean> {
     const own = await this.#findOwn();
     if (own === undefined) return false;

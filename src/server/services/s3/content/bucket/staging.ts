@@ -1,6 +1,6 @@
 /**
- * Collects each part of an upload before the bucket's client sees it. The client has memory for only a few parts, and
- * slow senders would otherwise hold all of it.
+ * Collects each part of an upload before the bucket's client sees it. The client has memory for only a few
+ * parts, and slow senders would otherwise hold all of it.
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
@@ -34,7 +34,10 @@ export class Staging {
     this.#freeBlocks = Math.floor(memoryBytes / BLOCK);
   }
 
-  /** Yields a copy of the bytes, but pauses only between parts. Throws a full disk's error if a part fits nowhere. */
+  /**
+   * Yields a copy of the bytes, but pauses only between parts. Throws a full disk's error if a part fits
+   * nowhere.
+   */
   async *inWholeParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
     const part: StagedPart = { blocks: [], size: 0, file: undefined, spooled: 0 };
     let wanted = PART_BYTES;

@@ -32,7 +32,10 @@ interface Grant {
 /** Whether the lowercase header name is `x-amz-acl` or a grant header. */
 export const isAclHeader = (name: string): boolean => name === ACL || name.startsWith(GRANT);
 
-/** Returns the ACL in the headers, if any. An empty `x-amz-acl` counts as absent. Throws InvalidArgument or InvalidRequest. */
+/**
+ * Returns the ACL in the headers, if any. An empty `x-amz-acl` counts as absent. Throws InvalidArgument or
+ * InvalidRequest.
+ */
 export function aclInHeaders({ names, values }: HttpHead): RequestedAcl | undefined {
   const found = names
     .flatMap((name, i) => (isAclHeader(name) ? [[name, values[i] ?? ''] as const] : []))
@@ -60,7 +63,10 @@ function parseGrants([name, value]: readonly [string, string]): readonly Grant[]
 
 const GRANTEE = /^(?:id|uri|emailAddress)\s*=\s*(?:"([^"]+)"|([^"\s][^"]*))$/i;
 
-/** Returns the ACL of PutBucketAcl or PutObjectAcl. Throws unless either the headers or the body have a valid one. */
+/**
+ * Returns the ACL of PutBucketAcl or PutObjectAcl. Throws unless either the headers or the body have a valid
+ * one.
+ */
 export function requestedAcl(head: HttpHead, body: Buffer): RequestedAcl {
   const inHeaders = aclInHeaders(head);
   if (inHeaders !== undefined && body.length > 0)

@@ -1,7 +1,7 @@
 /**
- * Access control lists (ACLs). Every bucket and object has the same ACL, which gives the bucket's owner full control.
- * Any other is refused, even if ownership controls enable ACLs (S3 user guide, "Controlling ownership of objects and
- * disabling ACLs for your bucket").
+ * Access control lists (ACLs). Every bucket and object has the same ACL, which gives the bucket's owner full
+ * control. Any other is refused, even if ownership controls enable ACLs (S3 user guide, "Controlling
+ * ownership of objects and disabling ACLs for your bucket").
  */
 
 import type { AccountId } from '../../../../../base/ids.ts';
@@ -33,7 +33,10 @@ const publicGroups = [
   'http://acs.amazonaws.com/groups/global/AuthenticatedUsers',
 ];
 
-/** Whether the ACL grants access only to the bucket's owner. `private` grants it to the `writer` of the object. */
+/**
+ * Whether the ACL grants access only to the bucket's owner. `private` grants it to the `writer` of the
+ * object.
+ */
 function isOwnerOnly({ canned, grants }: RequestedAcl, owner: AccountId, writer: AccountId): boolean {
   if (canned !== undefined)
     return canned === BUCKET_OWNER || (privateLists.includes(canned) && writer === owner);
@@ -45,8 +48,8 @@ const isPublic = ({ canned, grants }: RequestedAcl): boolean =>
   publicLists.some((each) => each === canned) || grants.some(({ grantee }) => publicGroups.includes(grantee));
 
 /**
- * Throws if the headers of a write grant access to others, or if the object would not belong to the bucket's owner.
- * `public-read` is accepted if the object is public anyway.
+ * Throws if the headers of a write grant access to others, or if the object would not belong to the bucket's
+ * owner. `public-read` is accepted if the object is public anyway.
  */
 export async function checkAcl(
   { createsBucket, headers = {} }: { readonly createsBucket?: true; readonly headers?: SupportedHeaders },

@@ -2,7 +2,10 @@ import { assertDefined } from '../../../../../base/ids.ts';
 import { type BucketRow, bucketTable } from '../rows.ts';
 import type { S3Call, S3Target } from '../s3.ts';
 
-/** Merges `settings` into the target bucket and commits it. Conflicts if the bucket has changed since it was read. */
+/**
+ * Merges `settings` into the target bucket and commits it. Conflicts if the bucket has changed since it was
+ * read.
+ */
 export function changeBucket(
   { bucket }: S3Target,
   settings: Partial<BucketRow>,

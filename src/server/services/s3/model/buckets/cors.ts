@@ -90,7 +90,10 @@ export interface CorsRequest {
 /** The fixed cost of one comparison, in steps. */
 const COMPARISON_STEPS = 10;
 
-/** Returns the first rule that allows the origin, the method and all headers of the request. Throws BudgetExceeded. */
+/**
+ * Returns the first rule that allows the origin, the method and all headers of the request. Throws
+ * BudgetExceeded.
+ */
 export function findRule(
   rules: readonly CorsRule[],
   { origin, method, headers }: CorsRequest,

@@ -1,6 +1,6 @@
 /**
- * Block Public Access, and the test for public bucket policies. Source: S3 user guide, "Blocking public access to your
- * Amazon S3 storage", especially its section on the meaning of "public".
+ * Block Public Access, and the test for public bucket policies. Source: S3 user guide, "Blocking public
+ * access to your Amazon S3 storage", especially its section on the meaning of "public".
  */
 
 import { LruCache, MIB } from '../../../../../base/lru-cache.ts';
@@ -50,7 +50,10 @@ export const publicAccessBlockXml = (block: PublicAccessBlock): XmlElement =>
 export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlock | undefined =>
   publicAccessBlock === undefined ? everythingBlocked : (publicAccessBlock ?? undefined);
 
-/** The settings of an account, or null if they were deleted. The row is kept so that its version keeps increasing. */
+/**
+ * The settings of an account, or null if they were deleted. The row is kept so that its version keeps
+ * increasing.
+ */
 export interface AccountBlock {
   readonly settings: PublicAccessBlock | null;
 }
@@ -89,7 +92,9 @@ export async function isBlocked(
 }
 
 export interface PolicyReach {
-  /** Public by AWS's definition: it grants access that is not limited to fixed accounts, networks or the like. */
+  /**
+   * Public by AWS's definition: it grants access that is not limited to fixed accounts, networks or the like.
+   */
   readonly isPublic: boolean;
   /** It may grant access to anonymous callers, possibly under a condition. */
   readonly isOpen: boolean;

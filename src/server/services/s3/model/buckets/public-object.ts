@@ -19,7 +19,10 @@ const stranger = {
   tlsVersion: '1.3',
 };
 
-/** Whether the bucket policy lets anonymous clients read an object with this key and these tags. It grants nothing. */
+/**
+ * Whether the bucket policy lets anonymous clients read an object with this key and these tags. It grants
+ * nothing.
+ */
 export async function isPublicObject(
   { id, value }: StoredBucket,
   key: string,

@@ -4,7 +4,9 @@ import type { ObjectRow, StoredBucket } from '../rows.ts';
 import type { Tags } from '../tags.ts';
 import type { LifecycleRule } from './lifecycle.ts';
 
-/** The properties that rules filter on. `tags` is a function because tags are sealed and few rules need them. */
+/**
+ * The properties that rules filter on. `tags` is a function because tags are sealed and few rules need them.
+ */
 export interface Expirable {
   readonly key: string;
   /** Bytes; undefined for a delete marker. */
@@ -39,7 +41,9 @@ export interface Expiry {
   readonly rule: string;
 }
 
-/** Returns the earliest expiry of a current version, if any. `modified` is in milliseconds since the epoch. */
+/**
+ * Returns the earliest expiry of a current version, if any. `modified` is in milliseconds since the epoch.
+ */
 export async function expiryOf(
   rules: readonly LifecycleRule[],
   object: Expirable,
@@ -72,7 +76,10 @@ export function abortReply(
   return ['x-amz-abort-date', new Date(first.at).toUTCString(), 'x-amz-abort-rule-id', first.id];
 }
 
-/** Returns the `x-amz-expiration` header of a current version, if a rule expires it and no rule needs an unknown size. */
+/**
+ * Returns the `x-amz-expiration` header of a current version, if a rule expires it and no rule needs an
+ * unknown size.
+ */
 export async function expirationReply(
   { value: { lifecycle } }: StoredBucket,
   key: string,

@@ -71,9 +71,9 @@ export function startLifecycleRunner(parts: LifecycleParts): () => void {
 }
 
 /**
- * Applies the rules of all buckets, unless the clock may be wrong. `done` records the row version and day of each
- * bucket's last run; a bucket is skipped until either changes. If a bucket fails, the others still run, and the
- * first failure is thrown at the end.
+ * Applies the rules of all buckets, unless the clock may be wrong. `done` records the row version and day of
+ * each bucket's last run; a bucket is skipped until either changes. If a bucket fails, the others still run,
+ * and the first failure is thrown at the end.
  */
 export async function runLifecycles(parts: LifecycleParts, done = new Map<string, string>()): Promise<void> {
   const now = parts.clock.now();
@@ -170,7 +170,10 @@ class BucketRun {
     await this.#add({ key: history.key, row, rule, isCurrent: false });
   }
 
-  /** Returns the id of a rule that expires the noncurrent version now. See `Noncurrent` for `since` and `newer`. */
+  /**
+   * Returns the id of a rule that expires the noncurrent version now. See `Noncurrent` for `since` and
+   * `newer`.
+   */
   async #ruleFor(key: string, row: StoredVersion, since: number, newer: number): Promise<string | undefined> {
     const version = this.#expirable(key, row);
     for (const rule of this.#rules) {
@@ -182,7 +185,9 @@ class BucketRun {
     return undefined;
   }
 
-  /** Processes the remaining versions of a key, then expires its delete marker if no other version is left. */
+  /**
+   * Processes the remaining versions of a key, then expires its delete marker if no other version is left.
+   */
   async #finishHistory(history: History | undefined): Promise<void> {
     if (history === undefined) return;
     for (const older of history.end()) await this.#expireNoncurrent(history, older);
@@ -318,7 +323,10 @@ interface Noncurrent {
   readonly newer: number;
 }
 
-/** Orders the versions of one key. Rows arrive with the `null` version first, then the others from newest to oldest. */
+/**
+ * Orders the versions of one key. Rows arrive with the `null` version first, then the others from newest to
+ * oldest.
+ */
 class History {
   readonly key: string;
   /** The newest version, if it is not in table `object`: a delete marker. */

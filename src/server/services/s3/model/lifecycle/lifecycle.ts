@@ -23,8 +23,8 @@ export interface LifecycleRule {
   readonly filter?: LifecycleFilter;
   readonly prefix?: string;
   /**
-   * When current versions expire. `date` is in milliseconds since the epoch. `markers` removes delete markers that have
-   * no older versions left.
+   * When current versions expire. `date` is in milliseconds since the epoch. `markers` removes delete markers
+   * that have no older versions left.
    */
   readonly expires?: { readonly days: number } | { readonly date: number } | { readonly markers: boolean };
   /** Noncurrent versions expire after `days` days, except for the `newer` most recent ones. */
@@ -48,7 +48,10 @@ const ID_MAX = 255;
 const NEWER_MAX = 100;
 const TRANSITIONS = ['Transition', 'NoncurrentVersionTransition'];
 
-/** Parses the body of PutBucketLifecycleConfiguration. Throws ServiceError for invalid rules and for transitions. */
+/**
+ * Parses the body of PutBucketLifecycleConfiguration. Throws ServiceError for invalid rules and for
+ * transitions.
+ */
 export function parseLifecycle(document: XmlNode): readonly LifecycleRule[] {
   const rules = document.only('Rule').all('Rule').map(parseRule);
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformedXml();

@@ -1,6 +1,6 @@
 /**
- * Removes multipart uploads that were never completed or aborted. Their parts use disk space, but do not appear in
- * object listings.
+ * Removes multipart uploads that were never completed or aborted. Their parts use disk space, but do not
+ * appear in object listings.
  */
 
 import { type Clock, DAY_MS } from '../../../../../base/clock.ts';

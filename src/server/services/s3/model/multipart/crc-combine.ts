@@ -1,6 +1,6 @@
 /**
- * Computes the CRC of a concatenation without reading the data: crc(AB) = crc(A) * x^(8 |B|) + crc(B) modulo the
- * polynomial. This holds for CRCs whose initial value and final XOR are all ones.
+ * Computes the CRC of a concatenation without reading the data: crc(AB) = crc(A) * x^(8 |B|) + crc(B) modulo
+ * the polynomial. This holds for CRCs whose initial value and final XOR are all ones.
  */
 import { type Algorithm, type CrcParameters, crcs } from '../../content/digests.ts';
 

@@ -47,7 +47,9 @@ export interface Joined {
   readonly etag: string;
   readonly checksum: Checksum | undefined;
   readonly upload: StoredUpload;
-  /** The part rows. The commit MUST delete them, which fails if a part was replaced and its old file removed. */
+  /**
+   * The part rows. The commit MUST delete them, which fails if a part was replaced and its old file removed.
+   */
   readonly unchanged: readonly StoredPart[];
 }
 
@@ -61,7 +63,10 @@ const PART_MIN = 5 * 1024 ** 2;
 /** The number of parts to check before yielding to the event loop. */
 const PARTS_AT_ONCE = 250;
 
-/** Returns the multipart ETag as clients compute it: the MD5 of the part ETags, a hyphen, and the number of parts. */
+/**
+ * Returns the multipart ETag as clients compute it: the MD5 of the part ETags, a hyphen, and the number of
+ * parts.
+ */
 export function etagOfParts(parts: readonly Pick<NamedPart, 'etag'>[]): string {
   const md5 = createHash('md5');
   for (const { etag } of parts) md5.update(etag, 'hex');
@@ -69,8 +74,8 @@ export function etagOfParts(parts: readonly Pick<NamedPart, 'etag'>[]): string {
 }
 
 /**
- * Validates the parts and writes their list, which has no effect until a row refers to it. Throws the errors of
- * CompleteMultipartUpload.
+ * Validates the parts and writes their list, which has no effect until a row refers to it. Throws the errors
+ * of CompleteMultipartUpload.
  */
 export async function joinParts(
   asked: JoinRequest,
@@ -120,7 +125,10 @@ export async function joinParts(
   }
 }
 
-/** A composite checksum proves nothing about the content unless the client confirms the checksum of every part. */
+/**
+ * A composite checksum proves nothing about the content unless the client confirms the checksum of every
+ * part.
+ */
 function checkPartSums(parts: readonly NamedPart[], checksum: UploadChecksum | undefined): void {
   const missing = checksum?.type === 'COMPOSITE' && parts.find((part) => part.checksum === undefined);
   if (missing)
@@ -164,7 +172,8 @@ async function findParts(
       throw badDigest(
         `The ${checksum.algorithm} you specified for part ${number} did not match what we received.`,
       );
-    // If the upload specified no algorithm, S3 treats its parts as having no checksums, even if some were sent.
+    // If the upload specified no algorithm, S3 treats its parts as having no checksums, even if some were
+    // sent.
     const isMatch =
       checksum === undefined || (algorithm !== undefined && checksum.value === head.checksum?.value);
     if (head.etag !== etag || !isMatch) throw invalidPart(number, etag);
@@ -174,7 +183,9 @@ async function findParts(
   return found;
 }
 
-/** Throws a conflict if another request has replaced the part or completed the upload since the part was read. */
+/**
+ * Throws a conflict if another request has replaced the part or completed the upload since the part was read.
+ */
 async function checkUnchanged(
   upload: StoredUpload,
   number: number,
@@ -186,7 +197,9 @@ async function checkUnchanged(
   throw new StoreError('conflict', `part ${number} has changed`);
 }
 
-/** Returns the default algorithm if all parts have its checksum. A client may have chosen another for a part. */
+/**
+ * Returns the default algorithm if all parts have its checksum. A client may have chosen another for a part.
+ */
 const defaultChecksum = (parts: readonly FoundPart[]): UploadChecksum | undefined =>
   parts.every(({ checksum }) => checksum?.algorithm === DEFAULT_ALGORITHM)
     ? { algorithm: DEFAULT_ALGORITHM, type: 'FULL_OBJECT' }

@@ -23,7 +23,10 @@ export interface PartToPut {
   readonly checks: BodyChecks;
 }
 
-/** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
+/**
+ * Resolves with the ETag and checksum for the response once the part is durable. The caller erases
+ * `objectKey`.
+ */
 export async function putPart(
   { upload, number, payload, checks, copied }: PartToPut,
   objectKey: ObjectKey,
@@ -61,7 +64,8 @@ export async function putPart(
   try {
     await replacePart(value, upload, number, { name, key }, call, s3);
   } catch (error) {
-    // After any other error the commit may have succeeded, so the file is left to the sweep at the next start.
+    // After any other error the commit may have succeeded, so the file is left to the sweep at the next
+    // start.
     if (error instanceof RestXmlError || error instanceof QuotaError || isConflict(error))
       s3.content.remove([generation]);
     throw error;

@@ -1,4 +1,6 @@
-/** Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row"). */
+/**
+ * Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row").
+ */
 
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
@@ -30,7 +32,10 @@ export const newUploadId = (time: number): string =>
 
 export const uploadRowId = (bucket: string, key: string, id: string): string =>
   `${bucket}/${key}${SEPARATOR}${id}`;
-/** Returns the table and id of a part's row. `upload` is the upload's row id. The padding sorts parts by number. */
+/**
+ * Returns the table and id of a part's row. `upload` is the upload's row id. The padding sorts parts by
+ * number.
+ */
 export const partRowId = (upload: string, number: number): string =>
   `${upload}/${String(number).padStart(PART_DIGITS, '0')}`;
 
@@ -88,8 +93,8 @@ export async function uploadHead(
 }
 
 /**
- * Unwraps the object key in order to write a part. The caller erases it. Under SSE-C, throws AccessDenied if the bucket
- * has blocked SSE-C since the upload began.
+ * Unwraps the object key in order to write a part. The caller erases it. Under SSE-C, throws AccessDenied if
+ * the bucket has blocked SSE-C since the upload began.
  */
 export function openUpload(
   bucket: StoredBucket,
@@ -103,8 +108,8 @@ export function openUpload(
 }
 
 /**
- * Returns the key that seals the part heads, which the caller erases. This is the object key, except under SSE-C
- * without checksums: clients complete and list such uploads without sending their key.
+ * Returns the key that seals the part heads, which the caller erases. This is the object key, except under
+ * SSE-C without checksums: clients complete and list such uploads without sending their key.
  */
 export async function openPartHeadKey(
   use: 'complete' | 'list',
@@ -119,8 +124,8 @@ export async function openPartHeadKey(
 }
 
 /**
- * Returns the algorithm of the stored part checksums. An upload that specified none gets the default, which is shown
- * once it is complete. As on S3, there is no default under SSE-C.
+ * Returns the algorithm of the stored part checksums. An upload that specified none gets the default, which
+ * is shown once it is complete. As on S3, there is no default under SSE-C.
  */
 export const keptAlgorithm = (upload: StoredUpload): Algorithm | undefined =>
   hasOwnHeadKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
@@ -159,7 +164,10 @@ export interface DropParts {
   readonly content: Pick<ContentStore, 'release' | 'remove'>;
 }
 
-/** Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it used. */
+/**
+ * Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it
+ * used.
+ */
 export async function dropParts(upload: string, { rows, content }: DropParts): Promise<void> {
   const dropPage = async (): Promise<number> => {
     const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });

@@ -125,7 +125,8 @@ export class BucketUpkeep {
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(this.#ownership.renew(clock.now())))) return;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
-    // A copy that was off for weeks must not find its grace period over, so the time stands still after a jump.
+    // A copy that was off for weeks must not find its grace period over, so the time stands still after a
+    // jump.
     const now = await guard.trustedTime(clock.now());
     const graceMs = live.current.objectsGraceDays * DAY_MS;
     const settled = (await getClaim(rows))?.value.settled ?? 0;

@@ -36,8 +36,9 @@ export async function claimFolder(rows: Rows, data: string): Promise<void> {
 }
 
 /**
- * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. A known bucket
- * that is down or refuses requests does not stop the start, because KMS does not need it. The upkeep reports it.
+ * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. A
+ * known bucket that is down or refuses requests does not stop the start, because KMS does not need it. The
+ * upkeep reports it.
  */
 export async function claimBucket(
   bucket: ContentBucket,

@@ -1,7 +1,7 @@
 /**
- * Scans all rows that refer to stored content: current objects first, then older versions. An object overwritten during
- * the scan is found among the older versions. An older version that becomes current could be missed, so such versions
- * are recorded and yielded at the end.
+ * Scans all rows that refer to stored content: current objects first, then older versions. An object
+ * overwritten during the scan is found among the older versions. An older version that becomes current could
+ * be missed, so such versions are recorded and yielded at the end.
  */
 
 import type { Rows } from '../../../../platform/database/rows-contract.ts';

@@ -48,7 +48,10 @@ export class StorageReclaimer {
   /** Whether the open pack may contain garbage, which an ordinary compaction skips. */
   #hasOpenGarbage = false;
   #closed = false;
-  /** Multipart objects that are being read, by generation. `gone` lists the files to remove after the last reader. */
+  /**
+   * Multipart objects that are being read, by generation. `gone` lists the files to remove after the last
+   * reader.
+   */
   readonly #reading = new Map<string, { readers: number; gone: readonly string[] }>();
   readonly #background = new Set<Promise<void>>();
   readonly #deletedBuckets = new Set<StoredBucket>();
@@ -100,7 +103,10 @@ export class StorageReclaimer {
     return [...this.#deletedBuckets].filter(({ id }) => id === name);
   }
 
-  /** Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished at the next start. */
+  /**
+   * Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished at the next
+   * start.
+   */
   runInBackground(work: () => Promise<void>): void {
     if (this.#closed) return;
     const running = work().catch((error: unknown) => {
@@ -123,8 +129,8 @@ export class StorageReclaimer {
   }
 
   /**
-   * Frees as much disk space as possible, and never rejects. If that cannot make up for a `shortfall` in bytes, it does
-   * nothing.
+   * Frees as much disk space as possible, and never rejects. If that cannot make up for a `shortfall` in
+   * bytes, it does nothing.
    */
   async freeDiskSpace(shortfall = 0): Promise<void> {
     const { files } = this.#parts;
@@ -179,7 +185,8 @@ export class StorageReclaimer {
       threshold += rows * THRESHOLD_PER_ROW;
       // This must follow the scan: only backups that were cut before its end can name what it did not find.
       if ((await this.#parts.mayRemove?.()) === false) return;
-      // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the others.
+      // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the
+      // others.
       for (const [pack, places] of [...found].sort(([, a], [, b]) => a.length - b.length)) {
         if (this.#closed) return;
         await packs.keepOnly(pack, places).catch((error) => failures.push(error));
@@ -191,7 +198,8 @@ export class StorageReclaimer {
   }
 
   /**
-   * Returns the locations in use in each pack, or no packs if the server is stopping. Rejects if a row is unreadable.
+   * Returns the locations in use in each pack, or no packs if the server is stopping. Rejects if a row is
+   * unreadable.
    */
   async #placesIn(packs: readonly string[]): Promise<InUse> {
     const found = new Map(packs.map((pack): [string, PackLocation[]] => [pack, []]));

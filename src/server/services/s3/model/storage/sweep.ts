@@ -26,7 +26,10 @@ export interface SweepResult {
   readonly missing: readonly string[];
 }
 
-/** Makes `dropParts` delete rows only, for callers that have removed the content already or may not remove any yet. */
+/**
+ * Makes `dropParts` delete rows only, for callers that have removed the content already or may not remove any
+ * yet.
+ */
 export const KEEP_CONTENT = { release: () => ({}), remove: () => undefined };
 
 /** Returns the part files of a multipart object. Rejects if its part list cannot be read. */
@@ -96,7 +99,10 @@ export async function isStillReferenced({ bucket, key, value }: NamedContent, ro
 /** Returns the completed and aborted uploads that still have part rows. */
 export const endedUploads = (rows: Rows): Promise<ReadonlySet<string>> => keepUploads(new Set(), rows);
 
-/** Removes the parts of active uploads from the set `files`. Returns the finished uploads that still have part rows. */
+/**
+ * Removes the parts of active uploads from the set `files`. Returns the finished uploads that still have part
+ * rows.
+ */
 async function keepUploads(files: Set<string>, rows: Rows): Promise<ReadonlySet<string>> {
   const finished = new Set<string>();
   for await (const part of scanAll(rows, partTable, '')) {

@@ -1,4 +1,6 @@
-/** Receives a body, encrypts it and writes it to disk. The content is not visible until a row refers to it. */
+/**
+ * Receives a body, encrypts it and writes it to disk. The content is not visible until a row refers to it.
+ */
 import { assertDefined } from '../../../../../base/ids.ts';
 import type { Reservation } from '../../../../platform/api/ledger.ts';
 import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
@@ -58,7 +60,10 @@ export interface SealedContent {
 export interface WrittenContent extends SealedContent {
   /** The wrapped object key. For a small object the promise may still be pending, and may reject. */
   readonly wrap: Promise<Wrap>;
-  /** The reservation against the storage limit and the disk. Dispose of it once the commit has succeeded or failed. */
+  /**
+   * The reservation against the storage limit and the disk. Dispose of it once the commit has succeeded or
+   * failed.
+   */
   readonly reserved?: Disposable;
 }
 
@@ -67,8 +72,8 @@ export const etagOf = (algorithm: ObjectEncryption['algorithm'], { md5 }: Pick<M
   algorithm === 'AES256' && md5 !== undefined ? md5 : opaqueEtag();
 
 /**
- * Writes a body under a new object key. Resolves once the body matches the client's digests and is either durable or
- * queued for a pack. On failure, nothing is left on disk.
+ * Writes a body under a new object key. Resolves once the body matches the client's digests and is either
+ * durable or queued for a pack. On failure, nothing is left on disk.
  */
 export async function writeObject(
   { payload, checks, checksum = DEFAULT_ALGORITHM, beforeLargeBody, ...how }: ContentToWrite,
@@ -94,14 +99,20 @@ export async function writeObject(
   }
 }
 
-/** Returns an empty reservation for an upload. Rejects if `length` bytes exceed the account's limit or the disk. */
+/**
+ * Returns an empty reservation for an upload. Rejects if `length` bytes exceed the account's limit or the
+ * disk.
+ */
 export const reserveSpace = async (
   bucket: StoredBucket,
   length: number,
   { ledger, disk }: S3,
 ): Promise<Reservation> => disk.reserve(length, await ledger.reserve(bucket.value.account, length));
 
-/** Generates an object key and starts wrapping it. The caller erases the key, but not before `wrap` has settled. */
+/**
+ * Generates an object key and starts wrapping it. The caller erases the key, but not before `wrap` has
+ * settled.
+ */
 export function createObjectKey(
   { encryption, context }: EncryptionChoice,
   key: string,
@@ -256,7 +267,10 @@ async function writeLayer(
   }
 }
 
-/** Writes the payload and returns its size. Pieces can be released because the payload keeps no reference to them. */
+/**
+ * Writes the payload and returns its size. Pieces can be released because the payload keeps no reference to
+ * them.
+ */
 async function writePayload(
   payload: Body,
   writer: ContentWriter,

@@ -8,7 +8,9 @@ import { changeObject } from './version-change.ts';
 
 const ID_SIZE = 16;
 
-/** Updates the head of an object. A derived key may seal only one head, so the new head gets a new random id. */
+/**
+ * Updates the head of an object. A derived key may seal only one head, so the new head gets a new random id.
+ */
 export function changeHead(
   bucket: StoredBucket,
   name: ObjectName,

@@ -17,7 +17,9 @@ import {
   versionTable,
 } from './version-rows.ts';
 
-/** Returns the object version or delete marker, or undefined. It uses the bucket row as the request read it. */
+/**
+ * Returns the object version or delete marker, or undefined. It uses the bucket row as the request read it.
+ */
 export async function findVersion(
   { id, value }: StoredBucket,
   key: string,
@@ -53,7 +55,9 @@ export interface NewestVersion {
 const FIRST_PAGE = 2;
 const PAGE = 500;
 
-/** Finds the newest version of a key in table `object-version`, skipping those for which `isLeft` is false. */
+/**
+ * Finds the newest version of a key in table `object-version`, skipping those for which `isLeft` is false.
+ */
 export async function newestVersion(
   bucket: string,
   key: string,

@@ -51,8 +51,8 @@ export const existsBefore = async (
 ): Promise<boolean> => ifNoneMatch !== undefined && (await getObject(rows, name, key)) !== undefined;
 
 /**
- * Commits the object's row, and starts reclaiming any content that it replaces. Resolves once the row is durable. If
- * the commit is refused, the previous object remains.
+ * Commits the object's row, and starts reclaiming any content that it replaces. Resolves once the row is
+ * durable. If the commit is refused, the previous object remains.
  */
 export async function putRow(
   put: ObjectToPut,
@@ -68,8 +68,8 @@ export async function putRow(
       () => put.multipart === undefined,
     );
   } catch (error) {
-    // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start. Packed
-    // content is always safe to discard, because compaction checks the rows first.
+    // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start.
+    // Packed content is always safe to discard, because compaction checks the rows first.
     if (
       written.packed !== undefined ||
       error instanceof RestXmlError ||

@@ -16,7 +16,8 @@ export interface Removal extends DeleteConditions {
   /** Whether the caller requested a bypass of GOVERNANCE retention and is permitted it. */
   readonly bypasses?: boolean;
   /**
-   * The version to delete permanently. If absent, the object is deleted, or gets a delete marker if it is versioned.
+   * The version to delete permanently. If absent, the object is deleted, or gets a delete marker if it is
+   * versioned.
    */
   readonly version?: string | undefined;
 }
@@ -67,7 +68,9 @@ function listRemoved(
   });
 }
 
-/** Prepares the removals for one key: it removes the specified versions first, then adds any delete marker. */
+/**
+ * Prepares the removals for one key: it removes the specified versions first, then adds any delete marker.
+ */
 async function removeVersions(
   bucket: StoredBucket,
   key: string,

@@ -42,7 +42,10 @@ interface TrackedRow {
   isChanged: boolean;
 }
 
-/** Collects the changes to one key in memory, for `commitVersions`. Removals MUST precede `put` and `putMarker`. */
+/**
+ * Collects the changes to one key in memory, for `commitVersions`. Removals MUST precede `put` and
+ * `putMarker`.
+ */
 export class VersionChange {
   readonly #bucket: StoredBucket;
   readonly #key: string;
@@ -81,15 +84,16 @@ export class VersionChange {
   }
 
   /**
-   * Removes versions permanently. The newest remaining version becomes current. `bypasses` means that the caller
-   * requested a bypass of GOVERNANCE retention and is permitted it.
+   * Removes versions permanently. The newest remaining version becomes current. `bypasses` means that the
+   * caller requested a bypass of GOVERNANCE retention and is permitted it.
    */
   async remove(versions: readonly StoredVersion[], bypasses = false): Promise<void> {
     for (const row of versions) {
       const { value } = row;
       if (bypasses) this.#bypassed.add(value);
       if (!isMarker(value)) this.gone.push(this.#named(value));
-      // If the current object was replaced between the caller's read and ours, the MACs differ and the commit conflicts.
+      // If the current object was replaced between the caller's read and ours, the MACs differ and the commit
+      // conflicts.
       if (row.mac === this.#read?.mac) this.#current = undefined;
       else this.#delete(row);
     }
@@ -147,7 +151,10 @@ export class VersionChange {
     );
   }
 
-  /** Turns the current object into an older version. A new `null` version replaces any existing `null` version. */
+  /**
+   * Turns the current object into an older version. A new `null` version replaces any existing `null`
+   * version.
+   */
   #displaceCurrent({ version }: VersionName): void {
     const replaced =
       version === undefined ? this.#older.get(nullVersion(this.#bucket.id, this.#key)) : undefined;

@@ -74,7 +74,10 @@ export class VersionReader {
     return reader;
   }
 
-  /** Continues below `order`. If the client has deleted the newer versions, the next one has become the latest. */
+  /**
+   * Continues below `order`. If the client has deleted the newer versions, the next one has become the
+   * latest.
+   */
   async #resumeKey(rows: Rows, key: string, order: number): Promise<void> {
     // The current version is read last, so that a version that becomes current meanwhile is not missed.
     await this.#older.peek();

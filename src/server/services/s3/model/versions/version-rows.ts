@@ -1,6 +1,6 @@
 /**
- * Rows of table `object-version` (docs/internals/formats/stored-object.md, "Versions"). The versions of a key sort newest first.
- * The version `null` has a fixed place before them, so that it is found without an index.
+ * Rows of table `object-version` (docs/internals/formats/stored-object.md, "Versions"). The versions of a key
+ * sort newest first. The version `null` has a fixed place before them, so that it is found without an index.
  */
 
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
@@ -43,7 +43,10 @@ const ORDER_DIGITS = 12;
 export const LAST_ORDER = 16 ** ORDER_DIGITS - 1;
 const RANDOM_SIZE = 10;
 
-/** Returns `order` followed by random digits, which keep the id unique even if a restored store repeats `order`. */
+/**
+ * Returns `order` followed by random digits, which keep the id unique even if a restored store repeats
+ * `order`.
+ */
 export const newVersionId = (order: number): string =>
   order.toString(16).padStart(ORDER_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
 /** Whether the text is `null` or 32 lowercase hexadecimal digits. */
@@ -59,8 +62,8 @@ export const orderOf = ({ version, order = 0 }: Pick<VersionRow, 'version' | 'or
 export const orderOfId = (version: string): number => Number.parseInt(version.slice(0, ORDER_DIGITS), 16);
 
 /**
- * Terminates the key in a row id. U+0001 within a key is escaped as U+0001 U+0002, so that ids always sort like their
- * keys.
+ * Terminates the key in a row id. U+0001 within a key is escaped as U+0001 U+0002, so that ids always sort
+ * like their keys.
  */
 const END = '\u0001\u0001';
 const escapeKey = (key: string): string => key.replaceAll('\u0001', '\u0001\u0002');

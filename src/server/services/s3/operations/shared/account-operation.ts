@@ -1,6 +1,6 @@
 /**
- * Operations on an account and its resources, which clients call "S3 Control". Their paths begin with the version of
- * that API, and a header names the account.
+ * Operations on an account and its resources, which clients call "S3 Control". Their paths begin with the
+ * version of that API, and a header names the account.
  */
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import { invalidRequest } from '../../errors.ts';
@@ -21,11 +21,16 @@ export const accountOperation = (path: string): Pick<S3Operation, 'on' | 'marker
   headers: { [ACCOUNT_ID]: 'any' },
 });
 
-/** The path alone does not identify an S3 Control request, because a bucket may be named like the API version. */
+/**
+ * The path alone does not identify an S3 Control request, because a bucket may be named like the API version.
+ */
 export const isAccountRequest = (head: HttpHead): boolean =>
   head.path.startsWith(VERSION) && head.get(ACCOUNT_ID) !== undefined;
 
-/** Returns the target of an S3 Control request, or undefined for other requests. Throws if its ARN is not a bucket's. */
+/**
+ * Returns the target of an S3 Control request, or undefined for other requests. Throws if its ARN is not a
+ * bucket's.
+ */
 export function accountRequest(head: HttpHead): RequestTarget | undefined {
   if (!isAccountRequest(head)) return undefined;
   const path = head.path.slice(VERSION.length);

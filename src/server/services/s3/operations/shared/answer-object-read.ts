@@ -17,8 +17,8 @@ async function tagReply(tags: Tags = {}, { may }: S3Target): Promise<readonly st
 }
 
 /**
- * Builds the response to GetObject or HeadObject, and retries if the object is overwritten in the meantime. `complete`
- * adds anything that is not in the index, and may open the object to do so.
+ * Builds the response to GetObject or HeadObject, and retries if the object is overwritten in the meantime.
+ * `complete` adds anything that is not in the index, and may open the object to do so.
  */
 export function answerObjectRead(
   question: ObjectReadRequest,

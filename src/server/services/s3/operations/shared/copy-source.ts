@@ -42,7 +42,9 @@ export interface CopySource {
   readonly head: HttpHead;
 }
 
-/** Parses the percent-encoded header `[/]bucket/key[?versionId=id]`. Throws InvalidArgument or NotImplemented. */
+/**
+ * Parses the percent-encoded header `[/]bucket/key[?versionId=id]`. Throws InvalidArgument or NotImplemented.
+ */
 export function copySource(head: HttpHead): CopySource {
   const text = head.get(COPY_SOURCE) ?? '';
   const [path = '', version] = text.split(/\?versionId=(?=[^?]*$)/);

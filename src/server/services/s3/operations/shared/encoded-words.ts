@@ -1,8 +1,9 @@
 /**
- * Encoded words (RFC 2047), the form in which S3 returns non-ASCII metadata (S3 user guide, "Working with object
- * metadata"). The choice of encoding and of escaped characters follows recorded S3 responses.
+ * Encoded words (RFC 2047), the form in which S3 returns non-ASCII metadata (S3 user guide, "Working with
+ * object metadata"). The choice of encoding and of escaped characters follows recorded S3 responses.
  *
- * Strings are header values, with one character per byte. Bytes that are not valid UTF-8 are read as ISO-8859-1.
+ * Strings are header values, with one character per byte. Bytes that are not valid UTF-8 are read as
+ * ISO-8859-1.
  */
 import { isUtf8 } from 'node:buffer';
 
@@ -10,7 +11,9 @@ const WORD = /=\?utf-8\?([qb])\?([^?]*)\?=/gi;
 /** White space between two words only separates them. */
 const BETWEEN_WORDS = /(?<=\?=)[ \t]+(?==\?utf-8\?[qb]\?)/gi;
 const PLAIN = /^[\t\x20-\x7e]*$/;
-/** RFC 2047, section 2: a word has at most 75 characters, including 12 for delimiters, charset and encoding. */
+/**
+ * RFC 2047, section 2: a word has at most 75 characters, including 12 for delimiters, charset and encoding.
+ */
 const TEXT_MAX = 63;
 
 /** Replaces the UTF-8 encoded words in a header value with their bytes. */
@@ -26,7 +29,10 @@ const unquote = (text: string): string =>
     .replaceAll('_', ' ')
     .replace(/=([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
 
-/** Encodes a value as Q words if it is mostly ASCII, and otherwise as B words. Printable ASCII is left unchanged. */
+/**
+ * Encodes a value as Q words if it is mostly ASCII, and otherwise as B words. Printable ASCII is left
+ * unchanged.
+ */
 export function encodeWords(value: string): string {
   if (PLAIN.test(value)) return value;
   const bytes = Buffer.from(value, 'latin1');

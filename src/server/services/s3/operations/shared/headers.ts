@@ -43,7 +43,8 @@ export function keptStorageClass(header = 'STANDARD'): Pick<ObjectHead, 'storage
 export const storageClassOf = ({ storageClass = 'STANDARD' }: KeptHeaders): string => storageClass;
 
 /**
- * Extracts the headers, user metadata and tags to store. Throws ServiceError for oversized metadata or invalid tags.
+ * Extracts the headers, user metadata and tags to store. Throws ServiceError for oversized metadata or
+ * invalid tags.
  */
 export function keptHeaders(head: HttpHead): KeptHeaders {
   const headers: Record<string, string> = {};

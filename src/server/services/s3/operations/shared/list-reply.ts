@@ -33,7 +33,10 @@ export function parseList(request: S3Request, limit = 'max-keys'): ListParameter
   };
 }
 
-/** Returns a parameter, or the empty string if it is absent. Throws InvalidArgument unless it is a valid key prefix. */
+/**
+ * Returns a parameter, or the empty string if it is absent. Throws InvalidArgument unless it is a valid key
+ * prefix.
+ */
 export function textParameter({ query }: S3Request, name: string): string {
   const text = query.get(name) ?? '';
   if (!text.isWellFormed() || text.includes('\0') || Buffer.byteLength(text) > 1024)
@@ -41,7 +44,10 @@ export function textParameter({ query }: S3Request, name: string): string {
   return text;
 }
 
-/** Returns the encoder for `encoding-type`. Like S3, `url` percent-encodes keys but leaves every `/` unchanged. */
+/**
+ * Returns the encoder for `encoding-type`. Like S3, `url` percent-encodes keys but leaves every `/`
+ * unchanged.
+ */
 export const encoderOf = (encoding: 'url' | undefined): ((text: string) => string) =>
   encoding === undefined
     ? (text) => text
@@ -52,7 +58,9 @@ export const encoderOf = (encoding: 'url' | undefined): ((text: string) => strin
 
 const percent = (character: string): string => `%${character.charCodeAt(0).toString(16).toUpperCase()}`;
 
-/** Returns the response elements common to ListObjects and ListObjectsV2. `owner` adds each object's owner. */
+/**
+ * Returns the response elements common to ListObjects and ListObjectsV2. `owner` adds each object's owner.
+ */
 export async function listReply(
   { prefix, delimiter, max, encoding }: ListParameters,
   { entries, truncated }: Listing,
@@ -95,5 +103,8 @@ export async function listReply(
   };
 }
 
-/** Formats milliseconds since the epoch in whole seconds, because clients compare the result with Last-Modified. */
+/**
+ * Formats milliseconds since the epoch in whole seconds, because clients compare the result with
+ * Last-Modified.
+ */
 export const xmlTime = (time: number): string => new Date(time - (time % 1000)).toISOString();

@@ -74,8 +74,8 @@ export const versionReply = (bucket: StoredBucket, row: Pick<VersionRow, 'versio
   bucket.value.versioning === undefined ? [] : ['x-amz-version-id', versionIdOf(row)];
 
 /**
- * Returns the byte range of the requested part, or throws InvalidPartNumber. An object that was not uploaded in parts
- * counts as part 1; if it is empty, there is no range.
+ * Returns the byte range of the requested part, or throws InvalidPartNumber. An object that was not uploaded
+ * in parts counts as part 1; if it is empty, there is no range.
  */
 export async function rangeOfPart(
   { part }: ObjectReadRequest,
@@ -105,8 +105,8 @@ export interface ObjectReply {
 }
 
 /**
- * Returns the status, headers and byte range of the response. `part` is the range of the requested part, if any. Throws
- * PreconditionFailed, InvalidRange or InvalidArgument.
+ * Returns the status, headers and byte range of the response. `part` is the range of the requested part, if
+ * any. Throws PreconditionFailed, InvalidRange or InvalidArgument.
  */
 export function objectReply(
   { request }: ObjectReadRequest,

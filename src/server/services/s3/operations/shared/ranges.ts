@@ -1,10 +1,14 @@
-/** Byte ranges (RFC 9110, section 14). As on S3, anything but a single valid range selects the whole object. */
+/**
+ * Byte ranges (RFC 9110, section 14). As on S3, anything but a single valid range selects the whole object.
+ */
 import type { Range } from '../../envelope/content.ts';
 import { invalidRange } from '../../errors.ts';
 
 const RANGE = /^bytes=([0-9]*)-([0-9]*)$/;
 
-/** Returns the range, or undefined for the whole object. Throws InvalidRange if it lies outside the object. */
+/**
+ * Returns the range, or undefined for the whole object. Throws InvalidRange if it lies outside the object.
+ */
 export function parseRange(header: string | undefined, size: number): Range | undefined {
   const [, from = '', to = ''] = RANGE.exec(header ?? '') ?? [];
   if (from === '' && to === '') return undefined;

@@ -57,7 +57,8 @@ function parseQuery(query: string): ReadonlyMap<string, string> {
   if (query === '') return found;
   // URLSearchParams would drop a leading `?`, which a signature treats as part of the name.
   for (const [sent, value] of new URLSearchParams(`&${query}`)) {
-    // These parameters stand for headers, whose names are case-insensitive. The AWS SDK for Go capitalises them.
+    // These parameters stand for headers, whose names are case-insensitive. The AWS SDK for Go capitalises
+    // them.
     const name = QUERY_HEADER.test(sent) && !PRESIGNED.test(sent) ? sent.toLowerCase() : sent;
     if (!found.has(name)) found.set(name, value);
   }
@@ -78,8 +79,8 @@ export const createRequest = (
 });
 
 /**
- * Joins the lines of each header with commas, as signatures do. If operations read only the first line, the holder of a
- * signed request could cut a value at a comma.
+ * Joins the lines of each header with commas, as signatures do. If operations read only the first line, the
+ * holder of a signed request could cut a value at a comma.
  */
 function joinRepeatedHeaders(head: HttpHead): HttpHead {
   const names = new Set(head.names);
@@ -88,13 +89,16 @@ function joinRepeatedHeaders(head: HttpHead): HttpHead {
   return new HttpHead(head.method, `${head.path}?${head.query}`, lines, head.sourceIp, head.tlsVersion);
 }
 
-/** These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded later. */
+/**
+ * These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded
+ * later.
+ */
 const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
 
 /**
- * Adds the `x-amz-...` parameters and the conditions as headers, because a presigned URL may carry headers in its query.
- * Operations and policies see only the result. A condition in the query replaces the header of its name: that header
- * need not be signed, so the holder of a URL could otherwise choose another condition.
+ * Adds the `x-amz-...` parameters and the conditions as headers, because a presigned URL may carry headers in
+ * its query. Operations and policies see only the result. A condition in the query replaces the header of its
+ * name: that header need not be signed, so the holder of a URL could otherwise choose another condition.
  */
 function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHead {
   const moved = [...query].filter(([name]) =>
@@ -110,8 +114,8 @@ function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHe
 }
 
 /**
- * Converts a parameter or form field into a header. Throws InvalidArgument for characters that a header cannot contain,
- * which prevents header injection when metadata is returned.
+ * Converts a parameter or form field into a header. Throws InvalidArgument for characters that a header
+ * cannot contain, which prevents header injection when metadata is returned.
  */
 export function headerLine([name, value]: readonly [string, string]): readonly [string, string] {
   const bytes = Buffer.from(value).toString('latin1');
@@ -122,7 +126,9 @@ export function headerLine([name, value]: readonly [string, string]): readonly [
 
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/i;
 
-/** Parses a count, which defaults to `max` and is capped at it. Throws InvalidArgument outside 0 to 2^31 - 1. */
+/**
+ * Parses a count, which defaults to `max` and is capped at it. Throws InvalidArgument outside 0 to 2^31 - 1.
+ */
 export function countParameter(request: RequestTarget, name: string, max: number): number {
   const text = request.query.get(name);
   if (text === undefined || text === '') return max;
