@@ -18,7 +18,12 @@ import type {
   Reply,
   Request,
 } from '../../../../src/server/platform/database/sqlite/messages.ts';
-import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import {
+  migrate,
+  newestSchema,
+  OLDEST_SCHEMA,
+  schemaOf,
+} from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { Service } from '../../../../src/server/platform/database/sqlite/service.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
@@ -106,6 +111,19 @@ test('a migration that fails or is missing stops the start', async (t) => {
   assert.throws(() => connect(path, (db) => db.exec('nonsense')), /syntax error/);
   using _ = replaceBuiltin(fs, 'readdirSync', () => ['0009-schema.sql', '0011-journal.sql']);
   assert.throws(newestSchema, /0011-journal\.sql is out of order/);
+});
+
+test('a first start that ends in its last migration can be repeated', async (t) => {
+  const path = await newPath(t);
+  const read = fs.readFileSync;
+  const last = `/00${newestSchema()}-`;
+  {
+    const breakLast = (name: string) => (name.includes(last) ? 'nonsense' : read(name, 'utf8'));
+    using _ = replaceBuiltin(fs, 'readFileSync', breakLast);
+    assert.throws(() => connect(path, migrate), /syntax error/);
+  }
+  using db = connect(path, migrate);
+  assert.equal(schemaOf(db), newestSchema());
 });
 
 test('the name of a new store survives a power cut', async (t) => {

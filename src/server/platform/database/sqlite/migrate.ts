@@ -62,12 +62,15 @@ export function checkSchema(db: DatabaseSync, path: string): void {
     );
 }
 
-/** Applies the pending migrations in order, each in its own transaction. */
+/**
+ * Applies the pending migrations in one transaction. Otherwise an interrupted first start would leave a
+ * schema that is refused as too old.
+ */
 export function migrate(db: DatabaseSync): void {
   const current = schemaOf(db);
-  for (const { version, sql } of migrations().filter((each) => each.version > current)) {
-    db.exec(
-      `BEGIN IMMEDIATE; ${sql}; PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${version}; COMMIT`,
-    );
-  }
+  const steps = migrations()
+    .filter(({ version }) => version > current)
+    .map(({ version, sql }) => `${sql}; PRAGMA user_version = ${version};`);
+  if (steps.length === 0) return;
+  db.exec(`BEGIN IMMEDIATE; ${steps.join('\n')} PRAGMA application_id = ${APPLICATION_ID}; COMMIT`);
 }
