@@ -45,7 +45,7 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
   GiveUpHsmHost: () => print(HSM_HOST_GIVEN_UP),
   GiveUpVolumeHost: () => print(VOLUME_HOST_GIVEN_UP),
-  PromoteServer: (promoted, data) => showPromoted(promoted, data),
+  PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),

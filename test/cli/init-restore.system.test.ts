@@ -148,10 +148,13 @@ test('with --at, the printed commands go back in time, and continue in a new rep
     /lockholm (backup promote --request (\S+) --by ana) /.exec(printed) ?? [];
   await run(`${promote} --reason restore`);
   sign(request, 'ana', 'ben');
-  const [, resume = ''] = /lockholm (account resume .*)/.exec(await run(`custodians run ${request}`)) ?? [];
-  await run(`${resume} --request resume.json --by ana --reason restore`);
-  sign(at('resume.json'), 'ana', 'ben');
-  await run('custodians run resume.json');
+  const [, resume = '', file = ''] =
+    /lockholm (account resume .* --request (\S+)) --by NAME --reason /.exec(
+      await run(`custodians run ${request}`),
+    ) ?? [];
+  await run(`${resume} --by ana --reason restore`);
+  sign(at(file), 'ana', 'ben');
+  await run(`custodians run ${file}`);
   const keys = await run('key list');
   assert.match(keys, /papers/);
   assert.doesNotMatch(keys, /later/);

@@ -30,10 +30,16 @@ export function registerPromote(backup: Command): void {
 export async function showPromoted(
   { RestoredTo, SuspendedAccounts }: OperatorOutput<'PromoteServer'>,
   data: string,
+  hasCustodians = false,
 ): Promise<void> {
   print(`This server continues from ${RestoredTo}.`);
   print(SuspendedAccounts.length === 0 ? 'All accounts are resumed.' : 'Review and resume each account:');
-  for (const id of SuspendedAccounts) print(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+  for (const id of SuspendedAccounts) {
+    const request = hasCustodians
+      ? ` --request resume-${id}.json --by NAME --reason 'Reviewed after the restore'`
+      : '';
+    print(`  lockholm account resume ${id} --data ${quoteForShell(data)}${request}`);
+  }
   const { HsmClusters, KeyStores } = await callOperator(data, 'GetStatus', {});
   const waiting = HsmClusters.filter(
     ({ ClusterId, Elsewhere, Start }) =>
