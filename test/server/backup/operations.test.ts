@@ -182,8 +182,8 @@ refuses(
       /read: outage/,
     ],
     'until its first point is durable': [
-      { ...DRILL, continuous: { save: async () => false } },
-      /cannot be written/,
+      { ...DRILL, continuous: { save: async () => false, state: { problem: 'the disk is full' } } },
+      /cannot be written: the disk is full/,
     ],
   },
 );
