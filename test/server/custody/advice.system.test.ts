@@ -241,7 +241,7 @@ test('a thief of the disk can use the credentials file, although the server list
     new KMS(clientOf(server.credentialsFile)).generateDataKey({ KeyId, NumberOfBytes: 16 });
   await attack();
   assert.equal(
-    await follow('thief of the disk', KeyId, /^mv DATA_FOLDER\/credentials .*$/),
+    await follow('thief of the disk', KeyId, /^mv DATA_FOLDER\/credentials .*\nAttach that disk .*$/),
     'for-now, then only-through',
   );
   await assert.rejects(attack, { code: 'ENOENT' });
