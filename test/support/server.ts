@@ -78,6 +78,21 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   return startAlternatingNodes(NODES_DATABASE, options);
 }
 
+let workingFolders: string | undefined;
+
+/**
+ * Returns an empty folder to start a server in. A server reads the lockholm.yaml of its working folder, and
+ * `custody declare` writes one there. In the clone, that file would apply to the servers of all other tests.
+ */
+function newWorkingFolder(): string {
+  if (workingFolders === undefined) {
+    const parent = mkdtempSync(join(tmpdir(), 'lockholm-working-'));
+    process.once('exit', () => rmSync(parent, { recursive: true, force: true }));
+    workingFolders = parent;
+  }
+  return mkdtempSync(join(workingFolders, 'server-'));
+}
+
 /** Starts exactly one `lockholm serve`. `exited` resolves with its exit code. */
 export async function startProcess(
   options: ServerOptions = {},
@@ -97,6 +112,7 @@ export async function startProcess(
     process.execPath,
     [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
     {
+      cwd: newWorkingFolder(),
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         ...programEnvironment,

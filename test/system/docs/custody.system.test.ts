@@ -1,5 +1,6 @@
 /** Runs the shell blocks of docs/reference/custody.md in their order, as a reader would. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,12 +36,14 @@ aws() { '${python}' -m awscli "$@"; }
 `;
 
 test('every command on the page works', async () => {
+  const hadSettings = existsSync(join(root, 'lockholm.yaml'));
   const script = [lockholmFunction, setting, ...shellBlocks('docs/reference/custody.md')].join('\n');
   const { code, stdout, stderr } = await runShell(script, {
     cwd: folder,
     env: { ...clientEnvironment(server), HOME: folder, LOCKHOLM_DATA: server.data },
   });
   assert.equal(code, 0, `${stdout}\n${stderr}`);
+  assert.ok(!existsSync(join(root, 'lockholm.yaml')) || hadSettings, 'the declarations are in the clone');
   const report = JSON.parse(await readFile(join(folder, 'report.json'), 'utf8'));
   assert.deepEqual(
     report.subjects.map(({ kind }: { kind: string }) => kind),
