@@ -193,7 +193,7 @@ test('a project imports start() with its types, as from-localstack.md shows', (t
 test('a start with a damaged installation ends with one sentence', (t) => {
   const { home, options } = createHome(t);
   execFileSync('tar', ['-xzf', inRelease('without-node.tgz'), '--strip-components=1'], options(newNode));
-  writeFileSync(join(home, 'dist', 'engine', 'main.js'), "import 'missing';");
+  writeFileSync(join(home, 'dist/keys/engine/main.js'), "import 'missing';");
   const { status, stderr } = spawnSync('bin/lockholm', ['serve'], { ...options(newNode), timeout: 120_000 });
   assert.equal(status, 1);
   assert.match(String(stderr), /\nlockholm: the process engine-\w+ ended 5 times before it was ready.*\n$/);

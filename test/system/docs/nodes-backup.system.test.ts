@@ -105,9 +105,9 @@ function newerRelease(): string {
   for (const name of ['package.json', 'node_modules'])
     symlinkSync(join(import.meta.dirname, '../../..', name), join(root, name));
   const file = `${String(newestSchema() + 1).padStart(4, '0')}-test.sql`;
-  writeFileSync(join(program, 'platform/database/sqlite/migrations', file), 'SELECT 1');
+  writeFileSync(join(program, 'server/platform/database/sqlite/migrations', file), 'SELECT 1');
   writeFileSync(
-    join(program, 'platform/database/postgres/migrations', file),
+    join(program, 'server/platform/database/postgres/migrations', file),
     'CREATE TABLE lockholm.added ()',
   );
   return lockholmMain.replace(dirname(lockholmMain), program);
