@@ -10,6 +10,7 @@ import type { Command } from 'commander';
 import { SECRETS_TAG, secretsTagCommand } from '../../base/aws/secrets-tag.ts';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
+import { retry } from '../../base/scheduling/retry.ts';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
@@ -214,6 +215,14 @@ async function saveProfile(
   });
 }
 
+/** Repeats a refused call for ten seconds, because each node takes a moment to reach a replaced machine. */
+const onceConnected = <T>(call: () => Promise<T>): Promise<T> =>
+  retry(call, {
+    isTransient: (error) => error instanceof ApiFailure && error.message.includes('cannot be reached'),
+    attempts: 10,
+    pauseMs: 1000,
+  });
+
 async function restoreFirstHsm(
   { api, clusterId, cluster }: RestorePlan,
   { id, source }: OpenedBackup,
@@ -222,7 +231,9 @@ async function restoreFirstHsm(
   const zone = Object.keys(cluster.SubnetMapping ?? {}).find((each) => zones?.includes(each) ?? true);
   if (zone === undefined) throw new Failure(`${clusterId} has no subnet in the zones of this machine.`);
   showStep(`Restoring ${clusterId} from ${source}`);
-  await api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id });
+  await onceConnected(() =>
+    api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id }),
+  );
 }
 
 /**
@@ -257,7 +268,9 @@ async function addHsms(opening: Opening, wanted: number): Promise<void> {
   for (const zone of free.slice(0, Math.max(0, wanted - Hsms.length))) {
     showStep(`Creating an HSM in ${zone}`);
     try {
-      await api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone });
+      await onceConnected(() =>
+        api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone }),
+      );
     } catch (error) {
       if (!(error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException')) throw error;
       printNotice(`New keys need an HSM in ${zone} too, which could not be created. ${error.message}`);
