@@ -124,8 +124,19 @@ function showReady(served: ServerSummary): void {
       'server, move the file, and start again with --seal set to its new path. Or see: lockholm seal add --help',
     );
   }
+  if (dev) lines.push('', ...ignoredHooks(), LOCALSTACK_READY);
   print(lines.join('\n'));
 }
+
+/** Scripts and Testcontainers modules for LocalStack wait for this line. */
+const LOCALSTACK_READY = 'Ready.';
+/** The folders in which a container of LocalStack finds scripts to run at its start. */
+const LOCALSTACK_HOOKS = ['/etc/localstack/init', '/docker-entrypoint-initaws.d'];
+
+const ignoredHooks = (): readonly string[] =>
+  LOCALSTACK_HOOKS.filter((folder) => existsSync(folder)).map(
+    (folder) => `The scripts in ${folder} are not run. See docs/try/from-localstack.md#what-to-change`,
+  );
 
 /**
  * `npm run up` starts the server with a channel, on which it waits for the console's address before it builds

@@ -252,6 +252,11 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
   run(input: Input, call: Call<Change>, resolved: Resolved): Promise<Output> | Output;
   /** Returns the request parameters as CloudTrail shows them: never plaintext, ciphertext, keys or tokens. */
   audit(input: Input): JsonObject | null;
+  /**
+   * Returns the input without what the operation accepts beyond AWS's model. Only that part is validated and
+   * journalled. The input is decoded, but not validated yet.
+   */
+  modelled?(input: Input): Input;
 }
 
 export interface Resolution<Resolved> {

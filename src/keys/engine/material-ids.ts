@@ -3,12 +3,31 @@
  * Both are HMACs, so that an attacker without the domain state cannot test a guess. They reveal only whether
  * two materials are equal.
  */
-import { createHmac, type KeyObject } from 'node:crypto';
+import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
+import type { DomainState } from './domain-state.ts';
+
+const DEV_ID_KEY = createSecretKey(Buffer.from('lockholm/dev-material-id/1'));
 
 /** Returns the HMAC-SHA-256 of u8 length, key id, material: 64 hexadecimal digits. */
 export function materialId(key: KeyObject, keyId: string, material: Uint8Array): string {
   const id = Buffer.from(keyId);
   return createHmac('sha256', key).update(Buffer.of(id.length)).update(id).update(material).digest('hex');
+}
+
+/**
+ * Returns the id of material in this domain. A ciphertext contains that id, so only a server that computes
+ * the same id can decrypt it. Tests keep ciphertexts and start fresh servers, so all folders that were
+ * created with `--dev` use one public key. Material that is among `known` under the domain's own key keeps
+ * that id, because version 0.3.0 used that key under `--dev` too.
+ */
+export function materialIdIn(
+  { isDev, materialIdKey }: DomainState,
+  keyId: string,
+  material: Uint8Array,
+  known: readonly string[] = [],
+): string {
+  const own = materialId(materialIdKey, keyId, material);
+  return isDev && !known.includes(own) ? materialId(DEV_ID_KEY, keyId, material) : own;
 }
 
 /**

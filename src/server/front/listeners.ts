@@ -16,8 +16,9 @@ import { renewLocalAuthority } from '../operator/tls/local-authority.ts';
 import { remoteEndpoint } from '../operator/tls/remote-endpoint.ts';
 import { storeAuthority } from '../operator/tls/stored-authority.ts';
 import { openTrustList } from '../operator/tls/trust-list.ts';
-import { answerLocalStackHealth } from '../platform/api/dev-protocol.ts';
+import { bucketDomains, bucketInHost } from '../platform/api/bucket-host.ts';
 import { HttpListener } from '../platform/api/http/listener.ts';
+import { localStackStatus } from '../platform/api/localstack-status.ts';
 import { OperatorJson, operatorCaller } from '../platform/api/operator-json.ts';
 import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
@@ -93,15 +94,21 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     }),
   ];
   const protocols = host.protocols(signatures, settings.jsonValues);
-  const services = host.running.map(({ definition }) => definition.name);
+  const devStatus = settings.dev
+    ? localStackStatus({
+        services: host.running.map(({ definition }) => definition.name),
+        init: settings.init,
+        unready,
+        isForBucket: (head) => bucketInHost(head, bucketDomains(settings)) !== undefined,
+      })
+    : undefined;
   const network = { ...common, protocols, limits, tls: tls?.current };
   let webConsole: RunningConsole | undefined;
   const api = new HttpListener({
     ...network,
-    protocols: [...protocols, ...(dev || [])],
+    protocols: [...(dev || []), ...protocols],
     page: (head) =>
-      (dev ? answerLocalStackHealth(head, services, unready) : undefined) ??
-      (webConsole && pointToConsole(head, webConsole.url, settings.s3Domain)),
+      devStatus?.(head) ?? (webConsole && pointToConsole(head, webConsole.url, settings.s3Domain)),
   });
   const local = new HttpListener({
     ...common,

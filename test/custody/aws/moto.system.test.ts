@@ -3,8 +3,7 @@
  * docs/use/aws-accounts.md there.
  */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +14,7 @@ import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
-import { reservePorts } from '../../support/free-address.ts';
+import { startMoto } from '../../support/moto.ts';
 import { inVenv, requirePrograms } from '../../support/programs.ts';
 import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts';
 import { OTHER, refuseEachCall } from './support.ts';
@@ -23,33 +22,21 @@ import { OTHER, refuseEachCall } from './support.ts';
 await requirePrograms('moto', 'bash');
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-moto-'));
-const port = String(await reservePorts());
+const moto = await startMoto();
 const env = {
   ...programEnvironment,
   HOME: cwd,
-  AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+  AWS_ENDPOINT_URL: moto.endpoint,
   AWS_SHARED_CREDENTIALS_FILE: join(cwd, 'credentials'),
   // moto answers the calls that it lacks with an error that the SDK would retry.
   AWS_MAX_ATTEMPTS: '1',
 };
-const moto = spawn(inVenv('moto', 'python'), ['-m', 'moto.server', '--port', port], {
-  env: { ...programEnvironment, MOTO_EC2_LOAD_DEFAULT_AMIS: 'false' },
-  stdio: ['ignore', 'ignore', 'pipe'],
-});
 const read = (file: string) => readFileSync(join(cwd, file), 'utf8');
 const examine = (...args: readonly string[]) =>
   lockholm(['custody', 'aws', '--region', 'us-east-1', ...args], { env, cwd });
 
 let report: AwsReport;
 before(async () => {
-  await new Promise<void>((resolve, reject) => {
-    let log = '';
-    moto.once('exit', () => reject(new Error(log)));
-    moto.stderr.on('data', (chunk) => {
-      log += chunk;
-      if (log.includes('Running on')) resolve();
-    });
-  });
   const profile = (name: string) => `[${name}]\naws_access_key_id = a\naws_secret_access_key = b\n`;
   writeFileSync(env.AWS_SHARED_CREDENTIALS_FILE, ['default', 'production', 'staging'].map(profile).join(''));
   await promisify(execFile)(inVenv('moto', 'python'), [join(import.meta.dirname, 'seed.py')], { env });
@@ -68,7 +55,7 @@ before(async () => {
   report = JSON.parse(stdout);
 });
 after(async () => {
-  if (moto.kill('SIGKILL')) await once(moto, 'exit');
+  await moto.stop();
   rmSync(cwd, { recursive: true, force: true });
 });
 

@@ -71,12 +71,6 @@ test('chunk framing is checked, but chunk signatures are not', async () => {
   assert.equal((await send('PUT', '/chunks/b', chunked, body.replace('hello', 'hel')))[0], 400);
 });
 
-test("LocalStack's health check is answered", async () => {
-  const response = await fetch(`${server.endpoint}/_localstack/health`);
-  assert.equal(response.status, 200);
-  assert.partialDeepStrictEqual(await response.json(), { services: { kms: 'running', s3: 'running' } });
-});
-
 test('a reset leaves only the resources of the init file', async () => {
   const kms = new KMSClient({
     endpoint: server.endpoint,

@@ -7,6 +7,7 @@ import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
 import { RandomPool } from '../../../base/crypto/random-pool.ts';
 import { generateAccessKeySecret } from '../algorithms/access-key/generate.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
+import { fitChosenMaterial } from '../algorithms/chosen-material.ts';
 import { dataKeyPairUses } from '../algorithms/data-key-pair.ts';
 import { eccUses } from '../algorithms/ecc/use.ts';
 import { families } from '../algorithms/families.ts';
@@ -23,7 +24,7 @@ import { SymmetricCipher } from '../algorithms/symmetric/cipher.ts';
 import type { Domain } from '../domain.ts';
 import type { DomainState } from '../domain-state.ts';
 import { logKeyUses } from '../log-key.ts';
-import { fingerprint, materialId } from '../material-ids.ts';
+import { fingerprint, materialIdIn } from '../material-ids.ts';
 import { OpenedTokens, type OpenToken } from '../opened-tokens.ts';
 import { type Binding, encodeBinding, type TokenKind } from '../protocol/binding.ts';
 import { EngineError, type MessagesOf, type RequestOf } from '../protocol/messages.ts';
@@ -46,10 +47,9 @@ export function slowLane(
   /** Throws `sealed` early, before the request is validated. */
   const needState = (): DomainState => domain.state;
   /** Seals the material into a token, computes its id and fingerprint, and erases it. */
-  const sealMaterial = (binding: Binding, material: Buffer) => {
-    const { materialIdKey, fingerprintKey } = domain.state;
-    const id = materialId(materialIdKey, binding.keyId, material);
-    const print = fingerprint(fingerprintKey, binding.account, material);
+  const sealMaterial = (binding: Binding, material: Buffer, known?: readonly string[]) => {
+    const id = materialIdIn(domain.state, binding.keyId, material, known);
+    const print = fingerprint(domain.state.fingerprintKey, binding.account, material);
     const token = seal(binding.kind, encodeBinding({ ...binding, materialId: id }), material);
     material.fill(0);
     return { token, materialId: id, fingerprint: print };
@@ -104,6 +104,14 @@ export function slowLane(
       const spec = newMaterialSpec(binding, 'AWS_KMS');
       return sealMaterial(binding, await families[spec.family].generate(spec));
     },
+    sealChosenMaterial(request) {
+      if (!domain.state.isDev) throw new EngineError('refused', 'material can be chosen only with --dev');
+      const binding = readBinding(request.binding);
+      const material = fitChosenMaterial(Buffer.from(request.material), newMaterialSpec(binding, 'AWS_KMS'));
+      if (material === undefined)
+        throw new EngineError('incorrect-material', 'the material is not a key of this spec');
+      return sealMaterial(binding, material);
+    },
     createAccessKey(request) {
       const binding = readBinding(request.binding);
       requireAccessKey(binding);
@@ -148,10 +156,10 @@ export function slowLane(
       const material = families[spec.family].import?.(found, spec);
       if (material !== found) found.fill(0);
       if (material === undefined) throw incorrect(found, 'the material is not a key of this spec');
-      const id = materialId(domain.state.materialIdKey, binding.keyId, material);
+      const id = materialIdIn(domain.state, binding.keyId, material, request.known);
       if (request.known.includes(id) !== request.existing)
         throw incorrect(material, 'the material is not the one expected');
-      return sealMaterial(binding, material);
+      return sealMaterial(binding, material, request.known);
     },
     forgetAll() {
       opened.clear();

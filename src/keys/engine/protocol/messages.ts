@@ -291,6 +291,16 @@ export const messages = {
     struct({ binding: bytes }),
     struct({ token: bytes, materialId: text, fingerprint: text }),
   ),
+  /**
+   * Like `createMaterial`, with material that a test chose. It is refused unless the data folder was created
+   * with `--dev`, and fails as `incorrect-material` if the bytes are not a key of the spec.
+   */
+  sealChosenMaterial: define(
+    48,
+    'slow',
+    struct({ binding: bytes, material: bytes }),
+    struct({ token: bytes, materialId: text, fingerprint: text }),
+  ),
   /** Generates the secret of an access key. No later reply contains it. */
   createAccessKey: define(41, 'slow', struct({ binding: bytes }), struct({ token: bytes, secret: text })),
   /** Generates a password for a key store's login to its cluster, and returns it only as a token. */

@@ -1,4 +1,4 @@
-/** The extra endpoints of a `--dev` server: `POST /_lockholm/reset` and `GET /_localstack/health`. */
+/** The reset of a `--dev` server, under its own path and under LocalStack's. */
 import type { Caller, Service } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import type { Region } from '../../../base/ids.ts';
@@ -9,7 +9,7 @@ import { statusOf } from './errors.ts';
 import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
 import { bindOperation } from './services.ts';
 
-const RESET = '/_lockholm/reset';
+const RESETS = ['/_lockholm/reset', '/_localstack/state/reset'];
 const BODY_LIMIT = 1024;
 const CONTENT_TYPE = 'application/json';
 
@@ -45,10 +45,12 @@ export class DevProtocol implements Protocol {
   }
 
   route(head: HttpHead): BufferedRoute | ServiceError | undefined {
-    if (head.path !== RESET) return undefined;
-    return head.method === 'POST'
-      ? this.#reset
-      : new ServiceError('UnknownOperationException', `Use POST ${RESET}`);
+    const { method, path } = head;
+    if (RESETS.includes(path)) return method === 'POST' ? this.#reset : unknown(`Use POST ${path}`);
+    // No bucket can have this name, so S3's answer would only confuse.
+    return path.startsWith('/_localstack/') && head.get('authorization') === undefined
+      ? unknown('Lockholm lacks this endpoint of LocalStack. See docs/try/from-localstack.md#what-to-change')
+      : undefined;
   }
 
   errorReply(error: ServiceError): Reply {
@@ -56,21 +58,7 @@ export class DevProtocol implements Protocol {
   }
 }
 
-/**
- * Answers LocalStack's health check, on which existing Compose files wait. Returns undefined for other paths.
- * `unready` returns a reason if the server is not ready.
- */
-export function answerLocalStackHealth(
-  head: HttpHead,
-  services: readonly string[],
-  unready: () => string | undefined,
-): Promise<Reply> | undefined {
-  if (head.path !== '/_localstack/health') return undefined;
-  const [status, state] = unready() === undefined ? [200, 'running'] : [503, 'starting'];
-  return Promise.resolve(
-    reply(status, { services: Object.fromEntries(services.map((name) => [name, state])) }),
-  );
-}
+const unknown = (message: string) => new ServiceError('UnknownOperationException', message);
 
 const reply = (status: number, body: object): Reply => ({
   status,

@@ -89,6 +89,9 @@ export const tooManyEvents = (admission: Admission): ServiceError =>
 export const bodyTooLarge = (): ServiceError =>
   new ServiceError('RequestEntityTooLargeException', 'The request body is larger than any valid request.');
 
+/** The last sentence of an error for a call that may belong to a service that Lockholm lacks. */
+export const OTHER_SERVICES = 'To test with other AWS services, see docs/try/from-localstack.md#beside-moto';
+
 /**
  * Returns the error for an operation that no service has. `name` comes from the client, so it is shortened.
  */
@@ -97,5 +100,5 @@ export const unknownOperation = (name = ''): ServiceError =>
     'UnknownOperationException',
     name === ''
       ? 'The request names no operation.'
-      : `Lockholm does not support ${name.slice(0, 128)}. See docs/reference/compatibility.md for what it supports.`,
+      : `Lockholm does not support ${name.slice(0, 128)}. See docs/reference/compatibility.md for what it supports. ${OTHER_SERVICES}`,
   );

@@ -28,7 +28,8 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
     resources: record.resources,
     uses: record.uses,
     decision: decisionOf(record, error),
-    requestParameters: call.input === undefined ? null : operation.audit(call.input),
+    requestParameters:
+      call.input === undefined ? null : operation.audit(operation.modelled?.(call.input) ?? call.input),
     responseElements: error === undefined ? record.responseElements : null,
     // CloudTrail marks the use of a presigned URL in this way.
     additionalEventData:

@@ -20,11 +20,13 @@ export interface BoundOperation {
 export function bindOperation(service: Service, name: string): BoundOperation {
   const operation = assertDefined(service.operations.get(name), 'operation');
   if (name !== operation.name) throw new TypeError(`operation ${operation.name} is listed as ${name}`);
+  const validate = compileValidator(operation.input);
+  const { modelled } = operation;
   return {
     service,
     operation,
     faults: service.faults ?? commonFaults,
-    validate: compileValidator(operation.input),
+    validate: modelled === undefined ? validate : (input) => validate(modelled(input) as Fields),
   };
 }
 

@@ -6,6 +6,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import { XML_TYPE } from './aws-query/encode.ts';
 import { errorReply } from './aws-query/error.ts';
+import { OTHER_SERVICES } from './errors.ts';
 import type { Reply } from './protocol.ts';
 import { writeXml } from './rest-xml/xml.ts';
 import { serviceInSignature } from './service-in-signature.ts';
@@ -20,7 +21,7 @@ export function refuseUnknownService(head: HttpHead): Reply | undefined {
   const service = serviceInSignature(head);
   if (service === undefined) return undefined;
   const code = 'UnknownOperationException';
-  const message = `No such operation of the service ${service} is served here.`;
+  const message = `No such operation of the service ${service} is served here. ${OTHER_SERVICES}`;
   const isQuery = head.get('content-type')?.startsWith(FORM) || ACTION.test(head.query);
   if (isQuery && service === 'ec2') return ec2Error(code, message);
   if (isQuery || restXml.has(service)) return errorReply(new ServiceError(code, message), () => undefined);

@@ -57,7 +57,7 @@ function buildOperation<Deps>(
   const { input, output } = shapes;
   checkMembers(row, input);
   const shown = row.audit.length === 0 ? () => null : requestParameters(input, row.audit);
-  const { resolve, run, audit = shown } = row.bind(deps, `${actionPrefix}:${name}`);
+  const { resolve, run, audit = shown, modelled } = row.bind(deps, `${actionPrefix}:${name}`);
   const refused =
     accepts === 'all' ? [] : Object.keys(input.members).filter((each) => !accepts.includes(each));
   const checked: Behaviour['run'] = (given, call, resolved) => {
@@ -65,7 +65,16 @@ function buildOperation<Deps>(
     if (member !== undefined) throw errors.unsupported(`The parameter ${member}`);
     return run(given, call, resolved);
   };
-  return { name, input, output, readOnly, resolve, run: refused.length === 0 ? run : checked, audit };
+  return {
+    name,
+    input,
+    output,
+    readOnly,
+    resolve,
+    run: refused.length === 0 ? run : checked,
+    audit,
+    ...(modelled && { modelled }),
+  };
 }
 
 function checkMembers(

@@ -106,8 +106,13 @@ type Unsealed<Request> = Request extends unknown ? Omit<Request, 'plaintext'> : 
 export type EncryptionRequest = Unsealed<UseRequest<'encrypt' | 'rsaEncrypt'>>;
 
 export interface MaterialGenerator {
+  /**
+   * `chosen` replaces the random material, under `--dev`. Rejects with `incorrect-material` if it does not
+   * fit.
+   */
   create(
     key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
+    chosen?: Uint8Array,
   ): Promise<NewMaterial>;
   /**
    * Returns new tokens for the same materials, in the same order, for a replica of their multi-Region key.

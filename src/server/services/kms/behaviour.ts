@@ -12,8 +12,11 @@ import { requireKey } from './rules/key-rule.ts';
 
 type Input = Readonly<Record<string, Json>>;
 
-export const kmsBehaviour = (row: KmsRow, kms: Kms): Behaviour =>
-  withinQuotas(withFurtherTargets(row, behaviourOf(row, kms), kms), kms);
+export function kmsBehaviour(row: KmsRow, kms: Kms): Behaviour & Pick<Operation<Input>, 'modelled'> {
+  const behaviour = withinQuotas(withFurtherTargets(row, behaviourOf(row, kms), kms), kms);
+  const modelled = row.kind === 'account' ? row.modelled : undefined;
+  return modelled === undefined ? behaviour : { ...behaviour, modelled: (input) => modelled(input, kms) };
+}
 
 function behaviourOf(row: KmsRow, kms: Kms): Behaviour {
   switch (row.kind) {

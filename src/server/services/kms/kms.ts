@@ -47,7 +47,7 @@ export interface Kms {
   /** Decides the lockout safety check. */
   readonly authorizer: Authorizer;
   readonly principals: Principals;
-  /** Whether callers may choose the ids of their keys. */
+  /** Whether callers may choose the ids and the material of their keys. */
   readonly takesChosenIds: boolean;
   readonly aliases: Aliases;
   readonly grants: Grants;

@@ -46,21 +46,28 @@ const ORPHAN_MS = 10 * 60_000;
  * rotation.
  */
 export function newKey(kms: Kms, traits: NewKeyTraits, when: When, rotate = false): Promise<NewKey> {
-  return newKeyInEngine(
-    kms,
-    { id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' },
-    when,
-    rotate,
-  );
+  return newKeyInEngine(kms, withOwnOrigin(traits), when, rotate);
 }
+
+/** Like `newKey`, with the material that a test chose. */
+export const newChosenKey = (
+  kms: Kms,
+  traits: NewKeyTraits,
+  when: When,
+  material: Uint8Array,
+): Promise<NewKey> => newKeyInEngine(kms, withOwnOrigin(traits), when, false, material);
+
+const withOwnOrigin = (traits: NewKeyTraits) =>
+  ({ id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' }) as const;
 
 async function newKeyInEngine(
   kms: Kms,
   base: NewKeyTraits & Pick<KeyRecord, 'id' | 'origin' | 'inExternalStore'>,
   when: When,
   rotate: boolean,
+  chosen?: Uint8Array,
 ): Promise<NewKey> {
-  const made = await kms.generator.create(base);
+  const made = await kms.generator.create(base, chosen);
   const record: KeyRecord = {
     ...base,
     created: when.time,

@@ -58,6 +58,8 @@ export interface AccountRow<Input, Output> extends Common<Input> {
   resource?(input: Input, call: KmsCall): string;
   /** The key that a request creates, for condition keys. */
   newKey?(input: Input, call: KmsCall): ConditionSource['newKey'];
+  /** See `Operation.modelled`. */
+  modelled?(input: Input, kms: Kms): Input;
   run(input: Input, call: KmsCall, kms: Kms): MaybePromise<Output>;
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { freeSpace } from '../../../base/files/disk-space.ts';
 import { HOME_REGION } from '../../../base/ids.ts';
 import { LruCache, MIB } from '../../../base/lru-cache.ts';
+import { bucketDomains } from '../../platform/api/bucket-host.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
 import { hasDeletion } from '../../platform/database/feed-listeners.ts';
@@ -35,7 +36,7 @@ const PART_BYTES = 400;
 /** Opens object storage and starts its background tasks. */
 export async function startS3(platform: Platform) {
   const { rows, engine, authorizer, guard, events: own, live, log, clock, closing, peers } = platform;
-  const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
+  const { data, regions, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
   const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
@@ -162,7 +163,15 @@ export async function startS3(platform: Platform) {
   const anonymousRequests = () => live.current.anonymousRequests;
   const home = regions[0] ?? HOME_REGION;
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
-  const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
+  const place = {
+    home,
+    domains: bucketDomains(live.current),
+    rows,
+    clock,
+    takesCustomerKeys,
+    takesSignatureV2,
+    anonymousRequests,
+  };
   return { s3, place, check, partsOf, upkeep };
 }
 

@@ -120,8 +120,9 @@ describe('the listener', () => {
       return server.send(method, path, { Authorization, 'Content-Type': type }, method === 'GET' ? '' : 'a');
     };
     const form = 'application/x-www-form-urlencoded; charset=utf-8';
+    const advice = 'To test with other AWS services, see docs/try/from-localstack.md#beside-moto';
     const told = (service: string) =>
-      `<Code>UnknownOperationException</Code><Message>No such operation of the service ${service} is served here.</Message>`;
+      `<Code>UnknownOperationException</Code><Message>No such operation of the service ${service} is served here. ${advice}</Message>`;
     const ec2 = await ask('ec2', 'POST', '/', form);
     const iam = await ask('iam', 'POST', '/', form);
     const query = await ask('iam', 'GET', '/?Action=ListUsers');
@@ -141,7 +142,7 @@ describe('the listener', () => {
     assert.equal(functions.headers['x-amzn-errortype'], 'UnknownOperationException');
     assert.equal(
       JSON.parse(functions.body).message,
-      'No such operation of the service lambda is served here.',
+      `No such operation of the service lambda is served here. ${advice}`,
     );
   });
 

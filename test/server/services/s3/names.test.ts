@@ -27,10 +27,9 @@ test('a path names a bucket and a key', () => {
 
 test('the host name selects a bucket if a domain is configured', () => {
   const named = (host: string, target: string) => {
-    const { bucket, encodedKey } = parseRequestTarget(
-      new HttpHead('GET', target, ['Host', host], ''),
+    const { bucket, encodedKey } = parseRequestTarget(new HttpHead('GET', target, ['Host', host], ''), [
       's3.local',
-    );
+    ]);
     return [bucket, encodedKey];
   };
   assert.deepEqual(named('b.s3.local:4566', '/k/x?acl'), ['b', 'k/x']);

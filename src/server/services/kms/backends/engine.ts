@@ -40,9 +40,11 @@ export function materialBinding(
  * EXTERNAL_KEY_STORE.
  */
 export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
-  async create(key) {
+  async create(key, chosen) {
     const binding = encodeBinding(materialBinding(key, ''));
-    const made = await engine.call('createMaterial', { binding });
+    const made = await (chosen === undefined
+      ? engine.call('createMaterial', { binding })
+      : engine.call('sealChosenMaterial', { binding, material: chosen }));
     return { materialId: made.materialId, token: made.token, fingerprint: made.fingerprint };
   },
   async copy(materials) {

@@ -9,13 +9,19 @@ import type { Kms, KmsCall } from '../kms.ts';
 import {
   type NewKey,
   type NewKeyTraits,
+  newChosenKey,
   newEmptyKey,
   newKey,
   newKeyInExternalStore,
   newKeyInStore,
 } from '../new-key.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
-import { chosenKeyId } from '../rules/chosen-id.ts';
+import {
+  chosenKeyId,
+  chosenMaterial,
+  explainUnfitMaterial,
+  withoutChosenMaterial,
+} from '../rules/chosen-key.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';
 import { requireKind, requireSpecOrigin } from '../rules/key-specs.ts';
 import { connectedExternalStore, connectedStore, requireTwoHsms } from '../rules/key-stores.ts';
@@ -39,13 +45,14 @@ export const createKey = onAccount('CreateKey', {
   ],
   conditions: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
   newKey: requestedKey,
+  modelled: withoutChosenMaterial,
   alsoNeeds: ({ Tags: tags = [], MultiRegion }, call) => newKeyTagTarget(tags, call, newKeyId(MultiRegion)),
   async run(input, call, kms) {
     const kind = requireSupportedKind(input);
     // The key has no id yet, so check against a random ARN, which only a wildcard can match.
     const arn = keyArn(call, newKeyId(input.MultiRegion));
     const policy = await newKeyPolicy(input, { arn, newKey: requestedKey(input, call) }, call, kms);
-    const tags = input.Tags ?? [];
+    const tags = withoutChosenMaterial(input, kms).Tags ?? [];
     requireValidTags(tags);
     const id = await chosenKeyId(call, input, kms);
     const traits = {
@@ -86,11 +93,14 @@ function requestedKey(input: CreateKeyRequest, { region }: KmsCall) {
 }
 
 async function buildKey(
-  { Origin: origin, CustomKeyStoreId: id, XksKeyId: xksKeyId }: CreateKeyRequest,
+  input: CreateKeyRequest,
   traits: NewKeyTraits,
   call: KmsCall,
   kms: Kms,
 ): Promise<NewKey & { readonly store?: AnyKeyStore }> {
+  const { Origin: origin, CustomKeyStoreId: id, XksKeyId: xksKeyId } = input;
+  const material = chosenMaterial(input, kms);
+  if (material !== undefined) return newChosenKey(kms, traits, call, material).catch(explainUnfitMaterial);
   if (origin === 'EXTERNAL') return newEmptyKey(traits, call);
   if (id === undefined) return newKey(kms, traits, call);
   if (xksKeyId !== undefined) {

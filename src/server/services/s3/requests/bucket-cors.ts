@@ -17,23 +17,23 @@ const NOT_ALLOWED =
 /** Answers preflight requests and supplies response headers according to the bucket's CORS configuration. */
 export class BucketCors implements CorsHandler {
   readonly #rows: Rows;
-  readonly #domain: string | null;
+  readonly #domains: readonly string[];
 
-  /** Subdomains of `domain` are treated as bucket names. */
-  constructor(rows: Rows, domain: string | null) {
+  /** Subdomains of `domains` are treated as bucket names. */
+  constructor(rows: Rows, domains: readonly string[]) {
     this.#rows = rows;
-    this.#domain = domain;
+    this.#domains = domains;
   }
 
   /** S3 API reference, "OPTIONS object". It needs no signature, because browsers send none. */
   preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined {
-    const named = parseRequestTarget(head, this.#domain);
+    const named = parseRequestTarget(head, this.#domains);
     if (!isS3Path(head.path) || named.bucket === '') return undefined;
     return Promise.resolve(catchUp()).then(() => this.#preflight(head, named));
   }
 
   async headers(head: HttpHead): Promise<readonly string[]> {
-    const { bucket } = parseRequestTarget(head, this.#domain);
+    const { bucket } = parseRequestTarget(head, this.#domains);
     const cors = bucket === '' ? undefined : (await getBucket(this.#rows, bucket))?.value.cors;
     const { origin, method } = corsRequest(head);
     const request = { origin, method, headers: [] };

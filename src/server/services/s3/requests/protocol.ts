@@ -69,8 +69,8 @@ const isVersion2 = (credential: string): boolean => credential.startsWith('AWS '
 export interface S3ProtocolOptions {
   /** The Region to suggest to clients that ask for one that is not served. */
   readonly home: Region;
-  /** Subdomains of this domain are treated as bucket names. */
-  readonly domain: string | null;
+  /** Subdomains of these domains are treated as bucket names. */
+  readonly domains: readonly string[];
   /** Whether clients may send customer-provided keys (SSE-C). */
   readonly takesCustomerKeys: boolean;
   /** Used to read bucket policies and CORS configurations. */
@@ -88,7 +88,7 @@ export class S3Protocol implements Protocol {
   readonly crossOrigin: BucketCors;
   readonly #bound: ReadonlyMap<string, BoundOperation>;
   readonly #home: Region;
-  readonly #domain: string | null;
+  readonly #domains: readonly string[];
   readonly #takesCustomerKeys: boolean;
   readonly #signatures: FormAuthenticator;
   readonly #takesSignatureV2: boolean;
@@ -102,7 +102,7 @@ export class S3Protocol implements Protocol {
   constructor(
     signatures: Authenticator & FormAuthenticator,
     service: Service,
-    { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
+    { home, domains, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
   ) {
     this.#signatures = signatures;
     this.#takesSignatureV2 = takesSignatureV2;
@@ -110,9 +110,9 @@ export class S3Protocol implements Protocol {
     this.#clock = clock;
     this.#anonymous = new AnonymousAccess({ rows, clock, requestsPerSecond: anonymousRequests });
     this.#takesCustomerKeys = takesCustomerKeys;
-    this.crossOrigin = new BucketCors(rows, domain);
+    this.crossOrigin = new BucketCors(rows, domains);
     this.#home = home;
-    this.#domain = domain;
+    this.#domains = domains;
     this.#bound = new Map(bindOperations(service).map((bound) => [bound.operation.name, bound]));
     this.authenticator = {
       authenticate: (head, service, hash) => this.#authenticate(signatures, head, service, hash),
@@ -123,7 +123,7 @@ export class S3Protocol implements Protocol {
     if (!this.#isForS3(head)) return undefined;
     try {
       if (isVersion2(credentialText(head))) throw oldSignature();
-      const named = accountRequest(head) ?? parseRequestTarget(head, this.#domain);
+      const named = accountRequest(head) ?? parseRequestTarget(head, this.#domains);
       if (isAccessPoint(named.bucket)) throw notImplemented('access points');
       const copies = (head.get(COPY_SOURCE) ?? named.query.get(COPY_SOURCE)) !== undefined;
       const isV4 = credentialText(head) !== '' || isPresigned(head);
@@ -167,7 +167,7 @@ export class S3Protocol implements Protocol {
   #isForS3(head: HttpHead): boolean {
     if (!isS3Path(head.path)) return false;
     const credential = credentialText(head);
-    if (credential === '') return parseRequestTarget(head, this.#domain).bucket !== '';
+    if (credential === '') return parseRequestTarget(head, this.#domains).bucket !== '';
     return SCOPE.test(credential) || isVersion2(credential);
   }
 

@@ -1,5 +1,7 @@
 /** Parses an S3 request into bucket, key and query. */
+
 import { HttpHead } from '../../../../../base/net/http-head.ts';
+import { bucketInHost } from '../../../../platform/api/bucket-host.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
 import { invalidArgument } from '../../errors.ts';
 import { decodeKey } from '../../model/names.ts';
@@ -29,18 +31,13 @@ const OWN_PATHS = /^\/(?:healthz|_lockholm)(?:\/|$)/;
 /** False for paths that the server itself answers. */
 export const isS3Path = (path: string): boolean => path.startsWith('/') && !OWN_PATHS.test(path);
 
-/** Takes the bucket from a subdomain of `domain`, or else from the path ("Virtual hosting of buckets"). */
-export function parseRequestTarget(head: HttpHead, domain: string | null = null): RequestTarget {
+/** Takes the bucket from a subdomain of `domains`, or else from the path ("Virtual hosting of buckets"). */
+export function parseRequestTarget(head: HttpHead, domains: readonly string[] = []): RequestTarget {
   const query = parseQuery(head.query);
-  const inHost = domain === null ? undefined : bucketInHost(head.get('host') ?? '', domain);
+  const inHost = bucketInHost(head, domains);
   if (inHost !== undefined) return { bucket: inHost, encodedKey: head.path.slice(1), query };
   const [, bucket = '', ...rest] = head.path.split('/');
   return { bucket, encodedKey: rest.join('/'), query };
-}
-
-function bucketInHost(host: string, domain: string): string | undefined {
-  const name = host.replace(/:[0-9]+$/, '').toLowerCase();
-  return name.endsWith(`.${domain}`) ? name.slice(0, -domain.length - 1) : undefined;
 }
 
 /** The parameters that hold the signature of a presigned URL. */

@@ -1,0 +1,71 @@
+/**
+ * Ids and material that tests choose for their keys, on a server with `--dev`. On every other server both are
+ * random, and the two tags are ordinary tags.
+ */
+
+import type { CreateKeyRequest, Tag } from '../../../../base/aws/shapes/kms.ts';
+import { type KeyId, parseKeyId } from '../../../../base/ids.ts';
+import { EngineError } from '../../../../keys/engine/protocol/messages.ts';
+import { alreadyExists, unsupported, validationError } from '../errors.ts';
+import { keyRowId, keyTable } from '../key.ts';
+import type { Kms, KmsCall } from '../kms.ts';
+
+/** Tags of CreateKey, which LocalStack introduced. */
+const ID = '_custom_id_';
+const MATERIAL = '_custom_key_material_';
+
+/**
+ * Returns the id that the request chose, or undefined for a random one. Throws AlreadyExistsException if the
+ * account has a key with this id in the Region.
+ */
+export async function chosenKeyId(
+  call: KmsCall,
+  { MultiRegion: multiRegion = false, Tags: tags = [] }: CreateKeyRequest,
+  { rows, takesChosenIds }: Kms,
+): Promise<KeyId | undefined> {
+  if (!takesChosenIds) return undefined;
+  const text = call.chosenId ?? tags.find(({ TagKey }) => TagKey === ID)?.TagValue.trim();
+  if (text === undefined) return undefined;
+  const id = parseKeyId(text);
+  if (id === undefined || id.startsWith('mrk-') !== multiRegion)
+    throw unsupported(
+      `${text} cannot be the id of a ${multiRegion ? 'multi-Region key: it must be mrk- and 32 hexadecimal digits in lower case' : 'key: it must be a UUID'}.`,
+    );
+  if ((await rows.get(keyTable, keyRowId(call, id))) !== undefined)
+    throw alreadyExists(`The key ${id} already exists.`);
+  return id;
+}
+
+/** The request is not validated yet, so a tag may be null or lack its value. */
+const isMaterial = (tag: Partial<Tag> | null): boolean =>
+  tag?.TagKey === MATERIAL && tag.TagValue !== undefined;
+
+/**
+ * Removes the tag with the material. It must not be stored or journalled, and a private key is longer than
+ * the model allows for a tag.
+ */
+export function withoutChosenMaterial(input: CreateKeyRequest, { takesChosenIds }: Kms): CreateKeyRequest {
+  if (!takesChosenIds || !input.Tags?.some(isMaterial)) return input;
+  return { ...input, Tags: input.Tags.filter((tag) => !isMaterial(tag)) };
+}
+
+/** Returns the material that the request chose, or undefined for random material. */
+export function chosenMaterial(
+  { Origin: origin = 'AWS_KMS', Tags: tags = [] }: CreateKeyRequest,
+  { takesChosenIds }: Kms,
+): Uint8Array | undefined {
+  const text = takesChosenIds ? tags.find(isMaterial)?.TagValue : undefined;
+  if (text === undefined) return undefined;
+  if (origin !== 'AWS_KMS') throw unsupported(`The tag ${MATERIAL} cannot be used with origin ${origin}.`);
+  const material = Buffer.from(text, 'base64');
+  if (material.length === 0) throw validationError(`The tag ${MATERIAL} must hold key material in base64.`);
+  return material;
+}
+
+/** Rethrows an error of the engine, in words for the caller if the chosen material caused it. */
+export function explainUnfitMaterial(error: unknown): never {
+  if (!(error instanceof EngineError) || error.code !== 'incorrect-material') throw error;
+  throw validationError(
+    `The tag ${MATERIAL} must hold a private RSA or ECC key of the key spec, as DER in base64.`,
+  );
+}

@@ -1,0 +1,68 @@
+/** Only in a folder that was created with `--dev` can material be chosen, and do its ids repeat elsewhere. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { wrapMaterial } from '../../../src/base/crypto/import-wrapping.ts';
+import { materialId } from '../../../src/keys/engine/material-ids.ts';
+import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
+import { keyBinding } from '../../support/bindings.ts';
+import { localEngine } from '../../support/local-engine.ts';
+
+const material = Buffer.alloc(32, 7);
+const imported = { ...keyBinding, origin: 'EXTERNAL' } as const;
+const wrapping = {
+  ...imported,
+  kind: 'import-key',
+  keySpec: 'RSA_2048',
+  usage: 'RSA_AES_KEY_WRAP_SHA_256',
+} as const;
+const context = Buffer.alloc(4);
+
+async function freshEngine(dev: boolean) {
+  const engine = localEngine();
+  await engine.call('loadDomain', await engine.call('createDomain', { dev }));
+  return engine;
+}
+
+type LocalEngine = Awaited<ReturnType<typeof freshEngine>>;
+
+async function importInto({ call }: LocalEngine, known: string[] = []) {
+  const importKey = await call('createImportKey', { binding: encodeBinding(wrapping) });
+  const { token, materialId: id } = await call('importMaterial', {
+    binding: encodeBinding(imported),
+    importBinding: encodeBinding({ ...wrapping, materialId: importKey.publicKeyHash }),
+    importToken: importKey.token,
+    wrapped: wrapMaterial(importKey.publicKey, Buffer.from(material)),
+    known,
+    existing: known.length > 0,
+  });
+  return { id, token, binding: encodeBinding({ ...imported, materialId: id }) };
+}
+
+async function decryptElsewhere(dev: boolean): Promise<string> {
+  const [first, second] = [await freshEngine(dev), await freshEngine(dev)];
+  const plaintext = Buffer.from('hello');
+  const { ciphertext } = await first.call('encrypt', { ...(await importInto(first)), plaintext, context });
+  const request = { ...(await importInto(second)),
+    ciphertext,
+    context,
+    check: false,
+  };
+  return Buffer.from((await second.call('decrypt', request)).plaintext).toString();
+}
+
+test('the same key id and material decrypt on another server only under --dev', async () => {
+  assert.equal(await decryptElsewhere(true), 'hello');
+  await assert.rejects(decryptElsewhere(false), { code: 'invalid-ciphertext' });
+});
+
+test('material that version 0.3.0 imported under --dev can be imported again', async () => {
+  const engine = await freshEngine(true);
+  const earlier = materialId(engine.domain.state.materialIdKey, imported.keyId, material);
+  assert.equal((await importInto(engine, [earlier])).id, earlier);
+});
+
+test('the engine of a real server refuses chosen material', async () => {
+  const request = { binding: encodeBinding(keyBinding), material };
+  await (await freshEngine(true)).call('sealChosenMaterial', request);
+  await assert.rejects((await freshEngine(false)).call('sealChosenMaterial', request), { code: 'refused' });
+});
