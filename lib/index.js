@@ -6,6 +6,11 @@ import { fileURLToPath } from 'node:url';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 const SERVE = ['serve', '--dev', '--data', ':memory:', '--listen', '127.0.0.1:0', '--console-listen', 'off'];
+/**
+ * Where Node keeps the compiled program between starts. The cache is inside the package, so only a user who
+ * can change the program can change it. If that folder is read-only, Node starts without a cache.
+ */
+const COMPILE_CACHE = resolve(folder, '../node_modules/.cache/compiled');
 /** How much of the server's log is kept, in characters, to explain a failed start. */
 const LOG_TAIL = 4000;
 
@@ -18,7 +23,7 @@ export async function start({ init, args = [] } = {}) {
   // The server stops when the IPC channel closes, even if this process is killed.
   const server = spawn(resolve(folder, '../bin/lockholm'), flags, {
     cwd: folder,
-    env,
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...env },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
   const ended = new Promise((done) => server.once('exit', () => done()));

@@ -49,10 +49,26 @@ describe('npm run up', () => {
     await serveOnce();
     await serveOnce();
     assert.equal(clone.npmCalls().length, 1);
-    assert.match(clone.npmCalls()[0] ?? '', /^ci --include=dev/);
+    assert.match(clone.npmCalls()[0] ?? '', /^ci --omit=dev/);
     clone.write('package-lock.json', '{"lockfileVersion":3,"packages":{}}');
     await serveOnce();
     assert.equal(clone.npmCalls().length, 2);
+  });
+
+  test('leaves the development tools to the first script that needs them, and then keeps them', async () => {
+    await serveOnce();
+    const tour = clone.tour();
+    const closed = once(tour, 'close');
+    await says(tour, outputOf(tour), 'serving');
+    tour.kill('SIGTERM');
+    await closed;
+    await serveOnce();
+    clone.write('package-lock.json', '{"lockfileVersion":3,"packages":{}}');
+    await serveOnce();
+    assert.deepEqual(
+      clone.npmCalls().map((call) => call.split(' --ignore-scripts')[0]),
+      ['ci --omit=dev', 'install --no-save --include=dev', 'ci --include=dev'],
+    );
   });
 
   test('passes arguments to the server, and its exit code back', async () => {

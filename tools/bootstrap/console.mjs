@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ensureInstalled, ensurePackageInstalled, hasStamp } from './install.mjs';
+import { ensurePackageInstalled, ensureProgramInstalled, hasDevelopmentTools, hasStamp } from './install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
 /** @param {string[]} parts */
@@ -56,6 +56,8 @@ export async function ensureConsoleBuilt() {
   writeFileSync(join(made, '.sources'), digest);
   rmSync(consoleFiles, { recursive: true, force: true });
   renameSync(made, consoleFiles);
+  // The console's libraries take 210 MB, and a clone that only serves does not need them again.
+  if (!hasDevelopmentTools()) rmSync(inConsole('node_modules'), { recursive: true, force: true });
 }
 
 /**
@@ -85,7 +87,7 @@ export function buildConsoleWhenServed(program) {
 
 if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
   await main(async () => {
-    if (!existsSync(pinnedNode)) await ensureInstalled();
+    if (!existsSync(pinnedNode)) await ensureProgramInstalled();
     await ensureConsoleBuilt();
   });
 }

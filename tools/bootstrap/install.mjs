@@ -8,7 +8,9 @@ import { Failure, inRoot, pinnedNode, run } from './project.mjs';
 
 const modules = inRoot('node_modules');
 const stamp = inRoot('node_modules', '.installed-lock');
-const FLAGS = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+/** Follows the digest in the stamp if the development tools were left out. */
+const WITHOUT_TOOLS = ' without development tools';
+const FLAGS = ['--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
 
 /** @param {string} folder */
 const lockDigest = (folder) =>
@@ -23,17 +25,61 @@ const lockDigest = (folder) =>
  */
 export const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
 
+/** Whether the tools for tests, types and builds are installed, and not only what the program needs. */
+export const hasDevelopmentTools = () =>
+  existsSync(stamp) && !readFileSync(stamp, 'utf8').endsWith(WITHOUT_TOOLS);
+
+/** Installs what the program needs to run. A clone that has the development tools keeps them. */
+export const ensureProgramInstalled = async () => {
+  if (hasDevelopmentTools()) return ensureInstalled();
+  const wanted = lockDigest('.') + WITHOUT_TOOLS;
+  if (!isInstalled(wanted)) await reinstall('--omit=dev', wanted);
+};
+
+/** Installs what the program needs, and the development tools. */
 export const ensureInstalled = async () => {
-  const lock = lockDigest('.');
-  if (existsSync(pinnedNode) && hasStamp(stamp, lock)) return;
+  const wanted = lockDigest('.');
+  if (isInstalled(wanted)) return;
+  if (!isInstalled(wanted + WITHOUT_TOOLS)) return reinstall('--include=dev', wanted);
+  // `npm install` only adds the missing packages, so a server of this clone can keep running.
+  console.log('Adding the development tools that package-lock.json pins (npm install) ...');
+  await install(['install', '--no-save', '--include=dev'], wanted);
+};
+
+/** @param {string} wanted */
+const isInstalled = (wanted) => existsSync(pinnedNode) && hasStamp(stamp, wanted);
+
+/**
+ * @param {'--include=dev' | '--omit=dev'} selection
+ * @param {string} wanted
+ */
+const reinstall = async (selection, wanted) => {
   await refuseWhileRunning();
   console.log('Installing what package-lock.json pins, Node itself included (npm ci) ...');
+  await install(['ci', selection], wanted);
+};
+
+/**
+ * @param {readonly string[]} command
+ * @param {string} wanted The stamp that records the result.
+ */
+const install = async (command, wanted) => {
   const started = Date.now();
-  const { code } = await npm(['ci', ...FLAGS]);
-  if (code !== 0) throw new Failure(`npm ci failed (exit code ${code}); its messages are above.`);
+  const { code } = await npm([...command, ...FLAGS]);
+  if (code !== 0) throw new Failure(`npm ${command[0]} failed (exit code ${code}); its messages are above.`);
   await checkPinnedNode();
-  writeFileSync(stamp, lock);
+  writeStamp(stamp, wanted);
   console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);
+};
+
+/**
+ * The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
+ * @param {string} file
+ * @param {string} digest
+ */
+const writeStamp = (file, digest) => {
+  rmSync(file, { force: true });
+  writeFileSync(file, digest);
 };
 
 /**
@@ -45,11 +91,11 @@ export const ensurePackageInstalled = async (folder) => {
   const file = inRoot(folder, 'node_modules', '.installed-lock');
   const lock = lockDigest(folder);
   if (hasStamp(file, lock)) return;
-  const { code, output } = await npm(['ci', '--prefix', inRoot(folder), ...FLAGS], { capture: true });
+  const { code, output } = await npm(['ci', '--prefix', inRoot(folder), '--include=dev', ...FLAGS], {
+    capture: true,
+  });
   if (code !== 0) throw new Failure(`The ${folder}'s dependencies could not be installed:\n${output}`);
-  // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
-  rmSync(file, { force: true });
-  writeFileSync(file, lock);
+  writeStamp(file, lock);
 };
 
 /**

@@ -1,5 +1,5 @@
 /** npm run setup: installs what bin/lockholm needs. Unlike `npm ci`, it is safe beside a running server. */
-import { ensureInstalled } from './install.mjs';
+import { ensureProgramInstalled } from './install.mjs';
 import { main } from './project.mjs';
 
-await main(ensureInstalled);
+await main(ensureProgramInstalled);

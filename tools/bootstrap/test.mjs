@@ -7,13 +7,13 @@
  * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */
 import { existsSync } from 'node:fs';
-import { ensureInstalled } from './install.mjs';
+import { ensureInstalled, hasDevelopmentTools } from './install.mjs';
 import { inRoot, main, pinnedNode, run } from './project.mjs';
 
 await main(async () => {
   const args = process.argv.slice(2);
   const isWholeTier = args.every((arg) => arg.startsWith('--'));
   // A developer who runs single files may be adding a dependency, or have a server running from this clone.
-  if (isWholeTier || !existsSync(pinnedNode)) await ensureInstalled();
+  if (isWholeTier || !existsSync(pinnedNode) || !hasDevelopmentTools()) await ensureInstalled();
   process.exitCode = (await run(pinnedNode, [inRoot('tools/test/runner.ts'), ...args])).code;
 });

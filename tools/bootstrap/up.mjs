@@ -4,11 +4,11 @@
  */
 import { buildConsoleWhenServed } from './console.mjs';
 import { runInForeground } from './foreground.mjs';
-import { ensureInstalled } from './install.mjs';
+import { ensureProgramInstalled } from './install.mjs';
 import { inRoot, main } from './project.mjs';
 
 await main(async () => {
-  await ensureInstalled();
+  await ensureProgramInstalled();
   buildConsoleWhenServed(
     runInForeground('server', [inRoot('src', 'main.ts'), 'serve', ...process.argv.slice(2)]),
   );

@@ -1,8 +1,8 @@
 /**
  * node tools/release/bundle.ts <folder> [module] [hidden]: bundles each program of src/ with its libraries.
- * Common modules go to `shared/`. Unbundled, a server spends most of its startup time loading a thousand
- * modules. Tests name a module to add to the front. Coverage asks for `hidden` source maps, which no bundle
- * refers to.
+ * Common modules go to `shared/`, and those of the front to `front/`. Unbundled, a server spends most of its
+ * startup time loading a thousand modules. Tests name a module to add to the front. Coverage asks for
+ * `hidden` source maps, which no bundle refers to.
  */
 import { basename } from 'node:path';
 import { type OutputOptions, type Plugin, rolldown } from 'rolldown';
@@ -54,6 +54,7 @@ const lazyBuiltins: Plugin = {
 const bundle = async (
   names: readonly string[],
   codeSplitting: NonNullable<OutputOptions['codeSplitting']>,
+  chunks = 'shared',
 ) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
   const sources = await rolldown({
@@ -64,7 +65,7 @@ const bundle = async (
   await sources.write({
     dir,
     entryFileNames: '[name].js',
-    chunkFileNames: 'shared/[name].js',
+    chunkFileNames: `${chunks}/[name].js`,
     codeSplitting,
     sourcemap: sourcemap === 'hidden' && sourcemap,
   });
@@ -72,6 +73,11 @@ const bundle = async (
 
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
-const others = programs.filter((program) => !sandboxed.includes(program));
-await bundle(['main', ...others], { groups: [{ name: 'program-file', test: /program-file/ }] });
+/** The front gets its own copy of common modules. Shared with the commands, they would be 150 files. */
+const FRONT = 'server/front/main';
+const others = programs.filter((program) => !sandboxed.includes(program) && program !== FRONT);
+/** That module finds the programs from its own place, so it must stay one folder below the top. */
+const splitting = { groups: [{ name: 'program-file', test: /program-file/ }] };
+await bundle(['main', ...others], splitting);
+await bundle([FRONT], splitting, 'front');
 for (const program of sandboxed) await bundle([program], false);
