@@ -42,11 +42,7 @@ async function decryptElsewhere(dev: boolean): Promise<string> {
   const [first, second] = [await freshEngine(dev), await freshEngine(dev)];
   const plaintext = Buffer.from('hello');
   const { ciphertext } = await first.call('encrypt', { ...(await importInto(first)), plaintext, context });
-  const request = { ...(await importInto(second)),
-    ciphertext,
-    context,
-    check: false,
-  };
+  const request = { ...(await importInto(second)), ciphertext, context, check: false };
   return Buffer.from((await second.call('decrypt', request)).plaintext).toString();
 }
 
