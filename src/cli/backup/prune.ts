@@ -12,15 +12,17 @@ export function registerPrune(backup: Command): void {
     .description(
       'take a snapshot and erase all earlier points, with the keys and objects that only they hold',
     )
-    .requiredOption('--now', 'do not wait for --backup-days to pass');
+    .requiredOption('--now', 'do not wait for --backup-days to pass')
+    .option('--allow-incomplete', 'erase the last complete point even if the new snapshot lacks content');
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, ...options }) => {
-    if (await writeRequest(data, 'PruneBackup', {}, options)) return;
+    const input = options.allowIncomplete ? { AllowIncomplete: true } : {};
+    if (await writeRequest(data, 'PruneBackup', input, options)) return;
     const line = progressLine();
     const began = Date.now();
     const show = () =>
       line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`);
     const stopShowing = repeat(1000, show, { keepsAlive: true });
-    const pruned = await callOperator(data, 'PruneBackup', {}).finally(() => {
+    const pruned = await callOperator(data, 'PruneBackup', input).finally(() => {
       stopShowing();
       line.end();
     });

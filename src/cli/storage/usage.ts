@@ -43,6 +43,7 @@ function show({ Accounts }: StorageUsage): void {
     print(
       "By default, an account's records, content and blocks may take 8/9 of the space that the others leave.",
     );
+  print('Overwritten and deleted content is not counted here, but a backup keeps it for backup-days.');
   print('');
   const buckets = Accounts.flatMap(({ AccountId, Buckets }) =>
     Buckets.map(({ Name, Current, Older, Parts }) => [

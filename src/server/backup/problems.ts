@@ -1,5 +1,6 @@
 /** The problems of backups, and of a server that was restored from one. */
 
+import { backlogText } from './repository/point.ts';
 import { existsSync } from 'node:fs';
 import { replacedPath } from '../../base/files/data-files.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
@@ -85,6 +86,15 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'The server then catches up. ' +
         'While it cannot be written, new key material is refused and changes are in no backup.',
       detect: ({ continuous }) => continuous?.state.problem,
+    },
+    BackupContentBehind: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'The backup repository has no space for content. Keys and rights are still saved.',
+      advice:
+        'Add space, or run `lockholm backup prune --now`. The content then catches up. ' +
+        'The repository keeps overwritten and deleted content for `backup-days`, which no account’s limit counts.',
+      detect: ({ continuous }) => continuous?.state.backlog && backlogText(continuous.state.backlog),
     },
     BackupStale: {
       level: 'warning',

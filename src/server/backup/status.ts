@@ -3,7 +3,7 @@
 import type { ValueOf } from '../../base/aws/operator-shapes.ts';
 import { count, flag, isoTime, listOf, structure, text } from '../../base/aws/operator-shapes.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import { staleClusterText } from './repository/point.ts';
+import { backlogText, staleClusterText } from './repository/point.ts';
 import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
@@ -52,7 +52,7 @@ export async function backupStatus({
 }: BackupParts): Promise<BackupStatus> {
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
-  const { newest: point, problem, incomplete = 0, volumes } = continuous?.state ?? {};
+  const { newest: point, problem, incomplete = 0, backlog, volumes } = continuous?.state ?? {};
   const ids = new Set(disks.map(({ id }) => id));
   // Prefer the writer's times. The rows cannot show that a volume is unchanged since its capture.
   const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
@@ -65,6 +65,7 @@ export async function backupStatus({
     IncompletePoints: incomplete,
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
+      ...(backlog ? [backlogText(backlog)] : []),
       ...(point?.staleClusters ?? []).map(staleClusterText),
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',

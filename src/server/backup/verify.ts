@@ -4,17 +4,18 @@
  */
 
 import { CAPTURES_FOLDER } from '../../keys/volume-host/layout.ts';
-import { collectDamage, damagedFile, missingFile } from './errors.ts';
+import { collectDamage, damagedFile, ignoreDamage, missingFile } from './errors.ts';
 import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
 import { readCopy } from './repository/copies.ts';
-import type { Point } from './repository/point.ts';
-import { ABANDONED_MS, staleClusterText } from './repository/point.ts';
+import type { ContentSummary, Point } from './repository/point.ts';
+import { ABANDONED_MS, backlogText, staleClusterText } from './repository/point.ts';
 import type { Repository } from './repository/repository.ts';
 import {
   copyName,
   firstRetained,
   IDENTITY_FILE,
+  listNumbered,
   listPoints,
   numberedName,
   pointName,
@@ -73,6 +74,8 @@ class Verification {
   /** The content that the last snapshot and the points after it report as lost. */
   #lost: string[] = [];
   #hasCaptures = false;
+  /** Pruning has removed the content that only points before this number need (write/superseded.ts). */
+  #thinned = 0;
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -85,6 +88,7 @@ class Verification {
     const head = (await openArchive<Point>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect))
       ?.summary;
     if (head && head.repository !== id) this.#collect(damagedFile(IDENTITY_FILE));
+    this.#thinned = pointNumberOf((await listNumbered(repository, 'thinned')).at(-1) ?? '0');
     let previous: Archive<Point> | undefined;
     let from: number | undefined;
     let expected = first;
@@ -100,6 +104,8 @@ class Verification {
     }
     if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    if (this.#thinned > first)
+      losses.push(`the points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`);
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {
       points: names.length,
@@ -129,7 +135,7 @@ class Verification {
   }
 
   async #checkContent(
-    { name, summary: { content, number } }: Archive<Point>,
+    { name, summary: { content, number, time } }: Archive<Point>,
     pending: readonly string[],
   ): Promise<void> {
     if (content === null) return;
@@ -139,11 +145,15 @@ class Verification {
       list.push(`${content} has not been written yet, so a restore would lack content`);
       return;
     }
-    await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
-    const index = await checkArchive(this.#repository, content).catch(this.#collect);
+    const isRemoved = async (file: string) =>
+      number < this.#thinned && (await this.#repository.size(file).catch(ignoreDamage)) === undefined;
+    if (!(await isRemoved(rangesName(content)))) await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
+    const index = await checkArchive<ContentSummary>(this.#repository, content).catch(this.#collect);
     if (index === undefined) return;
+    const { skipped: bytes } = index.summary;
+    if (bytes) this.#lost.push(`${name} is incomplete: it lacks ${backlogText({ since: time, bytes })}`);
     for await (const [head] of readRecords(this.#repository, index)) {
-      if (head[0] === 'file') await this.#checkCopy(copyName(head[1]));
+      if (head[0] === 'file' && !(await isRemoved(copyName(head[1])))) await this.#checkCopy(copyName(head[1]));
       this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
       if (head[0] === 'lost')
         this.#lost.push(

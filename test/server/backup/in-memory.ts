@@ -44,6 +44,7 @@ export function memoryRepository() {
     copy: (name, source) => writeCopy(unguarded, name, source, ignore),
     outline: ignore,
     probe: ignore,
+    spaceForContent: async () => Number.MAX_SAFE_INTEGER,
     removeEarlierCopies: ignore,
   };
   return { files, unguarded, repository: guardRemovals(unguarded) };

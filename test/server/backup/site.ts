@@ -51,14 +51,14 @@ export function cipherOf(path: string): RepositoryCipher {
   return new RepositoryCipher({ generation: seal.generation, key: backupKeyOf(openByFile(seal)) });
 }
 
-/** With `bucket`, the repository `repo` is there and not in a folder. */
-export async function startSite(common: readonly string[] = [], bucket?: BucketSettings) {
+/** With `bucket`, the repository `repo` is there. With `elsewhere`, it is that existing folder. */
+export async function startSite(common: readonly string[] = [], bucket?: BucketSettings, elsewhere?: string) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-'));
   const path = (name: string): string => join(folder, name);
   const client = bucket && new BucketClient(bucket);
   await (client ? initBucketRepository(client, 'repo') : initRepository(path('repo'), 'repo'));
   const place = (name: string) =>
-    bucket && name === 'repo' ? [bucket.url, ...bucketFlags('backup', bucket)] : [path(name)];
+    bucket && name === 'repo' ? [bucket.url, ...bucketFlags('backup', bucket)] : [name === 'repo' ? (elsewhere ?? path(name)) : path(name)];
   const start = async (name: string, repository = 'repo', options: ServerOptions = {}) => ({
     ...(await startServer({
       ...options,

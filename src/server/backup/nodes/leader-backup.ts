@@ -105,7 +105,7 @@ export class LeaderBackup {
     try {
       const [request] = await rows.getTogether([[pruneTable, PRUNE_ROW]]);
       if (request === undefined || request.value.outcome !== undefined) return;
-      const outcome = await this.continuous.prune().then(
+      const outcome = await this.continuous.prune(request.value.allowsIncomplete).then(
         (oldest) => ({ oldest }),
         (error: unknown) => ({ problem: messageOf(error) }),
       );

@@ -23,6 +23,7 @@ export const PROGRESS_ROW = 'progress';
 
 /** Any node asks the leader to prune by writing this row without an outcome. */
 export interface PruneRequest {
+  readonly allowsIncomplete?: boolean;
   readonly outcome?: { readonly oldest: number } | { readonly problem: string };
 }
 

@@ -115,10 +115,10 @@ export class SharedBackup implements Backup {
    * Asks the leader to prune, and waits for the outcome. The leader answers only the newest request, so the
    * snapshot that it keeps was taken after this call.
    */
-  async prune(): Promise<number> {
+  async prune(allowsIncomplete = false): Promise<number> {
     const { rows } = this.#parts;
     await retryConflicts(async () =>
-      rows.commit(pruneTable.upsert(PRUNE_ROW, await rows.get(pruneTable, PRUNE_ROW), {})),
+      rows.commit(pruneTable.upsert(PRUNE_ROW, await rows.get(pruneTable, PRUNE_ROW), { allowsIncomplete })),
     );
     for (; !this.#isSilent && !this.#isStopped; await this.#poll()) {
       const outcome = (await rows.get(pruneTable, PRUNE_ROW))?.value.outcome;

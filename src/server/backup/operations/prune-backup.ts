@@ -1,4 +1,4 @@
-import { isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { flag, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, validationError } from '../../../base/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { BackupParts } from '../status.ts';
@@ -7,24 +7,25 @@ import type { BackupParts } from '../status.ts';
 export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
   operatorOperation({
     name: 'PruneBackup',
-    input: structure({}),
+    input: structure({ AllowIncomplete: flag }, ['AllowIncomplete']),
     output: structure({ OldestPoint: text }),
     readOnly: false,
     approval: {
-      describe: () => ({
+      describe: ({ AllowIncomplete }) => ({
         effects: [
           'Take a snapshot, and erase all earlier backup points. Deleted keys and objects can then not be restored.',
+          ...(AllowIncomplete ? ['Do so even if the snapshot lacks content that earlier points have.'] : []),
         ],
         accounts: 'all',
         boundTo: [],
       }),
     },
     audit: [],
-    async run(_, call) {
+    async run({ AllowIncomplete }, call) {
       if (continuous === undefined || suspension.isDrill())
         throw validationError('This server writes to no repository.');
       if (call.approved !== undefined) await call.commit({});
-      const oldest = await continuous.prune().catch((error: unknown) => {
+      const oldest = await continuous.prune(AllowIncomplete).catch((error: unknown) => {
         throw validationError(`The repository was not pruned: ${messageOf(error)}`);
       });
       return { OldestPoint: isoTime(oldest) };

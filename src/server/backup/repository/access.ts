@@ -46,6 +46,7 @@ export function accessThrough(
     remove: method('remove'),
     outline: method('outline'),
     probe: method('probe'),
+    spaceForContent: method('spaceForContent'),
     removeEarlierCopies: method('removeEarlierCopies'),
     copy: method('copy'),
   });

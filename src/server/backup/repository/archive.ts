@@ -66,6 +66,11 @@ export class ArchiveWriter {
     this.#upload = newUpload(name);
   }
 
+  /** The name under which the archive is stored until it is published. */
+  get uploadId(): string {
+    return this.#upload.id;
+  }
+
   async add(head: RecordHead, body: Uint8Array = NO_BODY): Promise<void> {
     const start = Buffer.from(' '.repeat(LENGTHS_SIZE) + JSON.stringify(head));
     if (start.length + body.length > MAX_SIZE) throw new RangeError('a record is too large for a backup');
@@ -93,8 +98,8 @@ export class ArchiveWriter {
    * Like `publish`, but if the name is taken, keeps the existing archive. Returns whether the archive with
    * that name has the same records as this one.
    */
-  async publishUnlessTaken(authenticator: Pick<RowAuthenticator, 'authenticate'>): Promise<boolean> {
-    const { archive, isNew } = await this.#finish({}, authenticator);
+  async publishUnlessTaken(authenticator: Pick<RowAuthenticator, 'authenticate'>, facts = {}): Promise<boolean> {
+    const { archive, isNew } = await this.#finish(facts, authenticator);
     return (
       isNew || (await checkArchive(this.#repository, archive.name).catch(ignoreDamage))?.hash === archive.hash
     );

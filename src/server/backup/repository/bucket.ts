@@ -3,7 +3,8 @@
  * docs/internals/formats/backup-bucket.md.
  */
 
-import { randomUUID } from 'node:crypto';
+import { isRefusedWrite } from './reserve.ts';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { assertDefined } from '../../../base/ids.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
@@ -27,6 +28,9 @@ const SMALL_BYTES = 128 * 1024;
 const READ_AHEAD_CHUNKS = 128;
 /** Bounds the memory that a hostile listing can take. */
 const MAX_LISTED = 2_000_000;
+/** This object occupies the reserve. Content is copied only while it exists (reserve.ts). */
+const RESERVE_KEY = 'probe/reserve';
+const RESERVE_BYTES = 8 * 1024 * 1024;
 /** Copies are listed in groups, by their encrypted names. */
 const GROUPS = Array.from({ length: 16 }, (_, i) => `files/0${i.toString(16)}`);
 
@@ -159,6 +163,20 @@ export function bucketRepository(
   const copies = `files/${cipher.generation}`;
   let isChecked = false;
 
+  let hasReserve: Promise<boolean> | undefined;
+
+  async function takeReserve(): Promise<boolean> {
+    if ((await client.size(RESERVE_KEY)) !== undefined) return true;
+    return client.put(RESERVE_KEY, randomBytes(RESERVE_BYTES));
+  }
+
+  /** A handler for `catch` that frees the reserve if the store has refused a write, and rethrows. */
+  async function releaseReserve(error: unknown): Promise<never> {
+    hasReserve = undefined;
+    if (isRefusedWrite(error)) await client.remove(RESERVE_KEY).catch(() => undefined);
+    throw error;
+  }
+
   function keyOf(name: string): string {
     if (!name.startsWith('files/')) return name;
     const encrypted = cipher.encryptName(name);
@@ -202,12 +220,12 @@ export function bucketRepository(
     outline: async (name) => (await open(name))?.outline(),
     async append({ id, name }, at, bytes) {
       if (at === 0) uploads.set(id, beginUpload(client, cipher, keyOf(name)));
-      await assertDefined(uploads.get(id), 'upload').write(bytes);
+      await assertDefined(uploads.get(id), 'upload').write(bytes).catch(releaseReserve);
     },
     publish({ id }, outline = '') {
       const upload = assertDefined(uploads.get(id), 'upload');
       uploads.delete(id);
-      return upload.finish(outline);
+      return upload.finish(outline).catch(releaseReserve);
     },
     async remove(name) {
       files.delete(name);
@@ -215,13 +233,18 @@ export function bucketRepository(
       uploads.delete(name);
       if (!name.startsWith('partial/')) await client.remove(keyOf(name));
     },
+    async spaceForContent() {
+      hasReserve ??= takeReserve().catch(releaseReserve);
+      await hasReserve;
+      return Number.MAX_SAFE_INTEGER;
+    },
     async probe() {
       await readIdentity(repository);
       if (isChecked) {
         const key = `probe/${randomUUID()}`;
-        await client.put(key, Buffer.alloc(0));
+        await client.put(key, Buffer.alloc(0)).catch(releaseReserve);
         await client.remove(key);
-      } else await client.checkAccess();
+      } else await client.checkAccess().catch(releaseReserve);
       isChecked = true;
     },
     async removeEarlierCopies() {

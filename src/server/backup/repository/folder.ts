@@ -1,8 +1,9 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
+import { backupReserveOf } from './reserve.ts';
 import type { Stats } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { constants, lchown, link, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
+import { constants, lchown, link, mkdir, open, readdir, stat, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
 import { syncFile, syncFolder, writeWhole } from '../../../base/files/durable-file.ts';
@@ -15,6 +16,8 @@ import { IDENTITY_FILE, identityText, newUpload, putFile } from './repository.ts
 
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
+
+const RESERVED_FILES = 1000;
 
 /** Joins a path that was read from a repository to a folder. Throws if it could leave the folder. */
 export function pathWithin(folder: string, path: string): string {
@@ -69,6 +72,13 @@ export function folderRepository(root: string): WritableRepository {
     // A folder is not encrypted.
     outline: async () => undefined,
     removeEarlierCopies: async () => undefined,
+    async spaceForContent() {
+      const { bavail, blocks, bsize, files, ffree } = await statfs(root);
+      // Some network file systems report no size.
+      if (blocks === 0) return Number.MAX_SAFE_INTEGER;
+      if (files > 0 && ffree < RESERVED_FILES) return 0;
+      return Math.max(0, bavail * bsize - backupReserveOf(blocks * bsize));
+    },
     async probe() {
       const upload = newUpload('');
       await repository.append(upload, 0, Buffer.alloc(4096));

@@ -1,5 +1,6 @@
 /** Defines what the archives of a repository contain: docs/internals/formats/backup-repository.md. */
 
+import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import type { RotationProofs } from '../../seal/rotation-record.ts';
@@ -14,6 +15,22 @@ export interface JournalExtent {
   readonly lastEvent: string;
   /** The first index of the last segment, and the sizes of its files. */
   readonly last: Readonly<Record<'first' | 'log' | 'bodies', number>>;
+}
+
+export type BytesByAccount = Readonly<Record<string, number>>;
+
+/** The content that was skipped. It includes content that was overwritten or deleted afterwards. */
+export interface Backlog {
+  /** The time of the first point that lacks some of it, in milliseconds since the epoch. */
+  readonly since: number;
+  readonly bytes: BytesByAccount;
+}
+
+export function backlogText({ since, bytes }: Backlog): string {
+  const amounts = Object.entries(bytes)
+    .sort(([, a], [, b]) => b - a)
+    .map(([account, size]) => `${Math.ceil(size / 2 ** 20)} MiB of ${account}`);
+  return `content that found no space since ${isoTime(since)}: ${amounts.join(', ')}`;
 }
 
 /** The summary of a point or a snapshot. */
@@ -58,6 +75,8 @@ export interface Point {
   readonly content: string | null;
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
+  /** Set if content was skipped for lack of space since the last complete snapshot. */
+  readonly backlog?: Backlog;
   /**
    * Set on the last point of a hand-over, if it lacks nothing. The server must write another point before it
    * serves again.
@@ -69,9 +88,9 @@ export interface Point {
 export const ABANDONED_MS = 120_000;
 
 /** Completes a summary. A point that lacks anything is not final. */
-export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<string>): Point {
-  const isComplete = pending.size === 0 && point.staleClusters.length === 0;
-  return { ...point, pending: [...pending], ...(isFinal && isComplete && { isFinal }) };
+export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<string>, backlog?: Backlog): Point {
+  const lacksNothing = pending.size === 0 && !backlog && point.staleClusters.length === 0;
+  return { ...point, pending: [...pending], ...(backlog && { backlog }), ...(isFinal && lacksNothing && { isFinal }) };
 }
 
 /**
@@ -142,7 +161,13 @@ export interface ContentSummary {
   readonly lost: number;
   /** The rows that name the first few of them. */
   readonly lostRows?: readonly string[];
+  /** Set if content was skipped, because it did not fit outside the reserve. */
+  readonly skipped?: BytesByAccount;
 }
+
+/** Whether an index exists, and has all the content of its rows. */
+export const isComplete = (index?: Omit<ContentSummary, 'lost'> & { lost: number | undefined }): boolean =>
+  index?.lost === 0 && index.skipped === undefined;
 
 /** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
 export type RecordHead =

@@ -11,6 +11,7 @@
  * instead.
  */
 
+import { isRefusedWrite } from './reserve.ts';
 import { hash, randomUUID } from 'node:crypto';
 import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, writeCopy } from './copies.ts';
@@ -19,6 +20,7 @@ import type { WritableRepository } from './repository.ts';
 import {
   aliasName,
   endName,
+  isObjectCopy,
   listIds,
   listNumbered,
   pointName,
@@ -38,11 +40,13 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   copy(name: string, source: CopySource | ReadChunk): Promise<boolean>;
   /** Removes unfinished uploads. Their names are random, so none is needed again. */
   removeUploads(): Promise<void>;
+  /** Removes a file whose name is never used again: an upload, an archive or the copy of an object. */
+  removeUnique(name: string): Promise<void>;
   /** Removes earlier end markers. Point `number` MUST exist, so that later writers use higher numbers. */
   removeEndsBefore(number: number): Promise<void>;
   /**
-   * Removes earlier points. The start marker of `kept` MUST exist, so that readers ignore them already, and
-   * writers use higher numbers.
+   * Removes earlier points. The start marker of `kept` MUST be written first, so that readers ignore them
+   * already, unless the repository refuses it.
    */
   removePointsBefore(kept: Point): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
@@ -93,7 +97,13 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     const { fingerprints } = await retired();
     const listed = names.map(fingerprintOf).filter((each) => !fingerprints.has(each));
     const list = `${REMOVING}/${randomUUID()}`;
-    if (listed.length > 0) await access.copy(list, encodeList(listed));
+    if (listed.length > 0)
+      await access.copy(list, encodeList(listed)).catch(async (error: unknown) => {
+        if (!isRefusedWrite(error)) throw error;
+        // The copies of objects need no list, so their removal can make space for it.
+        for (const name of names.filter(isObjectCopy)) if (!isNeeded?.(name)) await remove(name);
+        await access.copy(list, encodeList(listed));
+      });
     // Check again, because a successor that started before the list was stored has not read it.
     await requireSoleWriter();
     for (const name of names) {
@@ -132,6 +142,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     async removeUploads() {
       for (const id of await listIds(access, 'partial')) await remove(`partial/${id}`);
     },
+    removeUnique: (name) => remove(name),
     async removeEndsBefore(number) {
       for (const name of await listNumbered(access, 'end')) if (name < endName(number)) await remove(name);
     },
@@ -140,8 +151,9 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       // Files with the same number but another id come from failed attempts before the snapshot.
       const isKept = (name: string) =>
         pointNumberOf(name) > number || name.includes(id) || kept.includes(name);
-      for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'start'])
-        for (const name of await listNumbered(access, folder)) if (!isKept(name)) await remove(name);
+      // The newest go first, so that the remaining points can be restored even without the start marker.
+      for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'thinned', 'start'])
+        for (const name of (await listNumbered(access, folder)).toReversed()) if (!isKept(name)) await remove(name);
     },
     async removeCopies(names, checks) {
       // Check before listing anything, because the names could belong to a successor's new copies.

@@ -36,6 +36,8 @@ export interface WritableRepository extends Repository {
   remove(name: string): Promise<void>;
   /** Rejects unless the repository exists and accepts a write. */
   probe(): Promise<void>;
+  /** Returns the bytes that content may take (reserve.ts). It is very large if no limit is known. */
+  spaceForContent(): Promise<number>;
   /** Removes the copies that only an earlier seal can open. No later writer has that seal. */
   removeEarlierCopies(): Promise<void>;
 }
@@ -65,6 +67,7 @@ const digits = (number: number): string => String(number).padStart(12, '0');
 export const newUpload = (name: string): Upload => ({ id: `partial/${randomUUID()}`, name });
 export const endName = (number: number): string => `end/${digits(number)}`;
 export const pointName = (number: number): string => `points/${digits(number)}`;
+export const thinnedName = (number: number): string => `thinned/${digits(number)}`;
 export const startName = (number: number): string => `start/${digits(number)}`;
 
 /**
@@ -116,6 +119,9 @@ export async function* listCopies(repository: Repository): AsyncGenerator<string
 /** Returns the name of the copy of a whole file. `path` is relative to the data folder. */
 export const copyName = (path: string): string =>
   `files/${hash('sha256', path, 'hex').slice(0, 2)}/${path.replaceAll('/', '+')}`;
+
+/** Whether a copy is that of an object, whose name is random and so never returns. */
+export const isObjectCopy = (name: string): boolean => name.startsWith('objects+', 'files/00/'.length);
 
 /** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
 export const firstRetained = async (repository: Listing): Promise<number> =>

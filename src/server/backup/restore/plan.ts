@@ -7,7 +7,7 @@ import type { Archive, ArchiveProof } from '../repository/archive.ts';
 import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
-import { ABANDONED_MS, needsOtherSeal } from '../repository/point.ts';
+import { ABANDONED_MS, isComplete, needsOtherSeal } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
@@ -93,7 +93,7 @@ export async function lastCompleteTime(repository: Repository, target: Point): P
     const index = await checkArchive<ContentSummary>(repository, content);
     for await (const [head] of readRecords(repository, index))
       if (head[0] === 'file') await readCopy(repository, copyName(head[1]));
-    return index.summary.lost === 0;
+    return isComplete(index.summary);
   };
   let time: number | undefined;
   for (let number = target.number - 1; number > 0; number--) {

@@ -13,6 +13,8 @@
  * pruning removes.
  */
 
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
@@ -31,6 +33,9 @@ import { isHostDown, savedTime } from './captures.ts';
 export interface ChangesParts {
   readonly source: Pick<BackupSource, 'captures' | 'rows' | 'clock'>;
   readonly repository: RepositoryAccess;
+  readonly reserve: Reserve;
+  /** Whether content was skipped, so that the repository may lack blocks of any full capture. */
+  readonly hasBacklog: () => boolean;
   /** See `PointWriter.copied`. */
   readonly copied: () => Promise<void>;
   readonly remove: (names: readonly string[]) => Promise<void>;
@@ -163,7 +168,7 @@ export class VolumeChanges {
     });
     if (this.#revisions.count > count || failed.length > 0) await captures.drop([]);
     if (unsavedBases.length > 0) await writePoint().then(this.#parts.copied);
-    for (const { id, disk } of unsavedBases) {
+    for (const { id, disk } of this.#parts.hasBacklog() ? [] : unsavedBases) {
       this.#saved.add(id);
       this.#asOf.set(disk, began);
     }
@@ -216,13 +221,20 @@ export class VolumeChanges {
 
   /** Copies a differential capture to the repository, and returns the names of the copies of its blocks. */
   async #copy(capture: DifferentialCapture, manifest: Manifest, earlier: Capture | undefined) {
-    const { repository, source } = this.#parts;
+    const { repository, source, reserve } = this.#parts;
     const present = (earlier && (await Manifest.readFromRepository(repository, earlier)))?.blocks();
     const blocks = manifest.blocks();
     await inParallel(BLOCKS_AT_ONCE, blocks, async ([sha256, index]) => {
       if (present?.has(sha256)) return;
       const block = await source.captures.readBlock(capture, [index, sha256]);
-      if (!(await repository.copy(blockCopy(capture, sha256), block ?? null)))
+      const copy = () => repository.copy(blockCopy(capture, sha256), block ?? null);
+      const isCopied = await reserve.spend(BLOCK_SIZE, copy).catch((error: unknown) => {
+        if (!isRefusedWrite(error)) throw error;
+        reserve.pause();
+      });
+      if (isCopied === undefined)
+        throw new BackupError('unavailable', `the repository has no space for the changes of ${capture.disk}`);
+      if (!isCopied)
         throw new BackupError('damaged', `block ${index} of ${capture.disk} cannot be read`);
       this.#blocks += 1;
     });

@@ -3,7 +3,7 @@
  */
 
 import type { Archive } from '../repository/archive.ts';
-import type { Point } from '../repository/point.ts';
+import type { Backlog, Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 
@@ -21,6 +21,7 @@ export interface BackupState {
     /** The first index of the journal's last segment. */
     readonly segment: number;
   };
+  readonly backlog?: Backlog;
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;
   /** See `VolumeChanges.oldest`. */
@@ -69,6 +70,9 @@ export interface Backup {
   isCompared(): Promise<boolean>;
   /** See `BackupView.mayRemove`. */
   mayRemove(): Promise<boolean>;
-  /** Takes a snapshot, removes everything before it, and returns its time. */
-  prune(): Promise<number>;
+  /**
+   * Takes a snapshot, removes everything before it, and returns its time. Unless
+   * `allowsIncomplete` is set, it rejects if the snapshot lacks content.
+   */
+  prune(allowsIncomplete?: boolean): Promise<number>;
 }

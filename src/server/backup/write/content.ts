@@ -1,5 +1,9 @@
 /** Copies the content that the rows of a point or a snapshot name. */
 
+import { ignoreDamage } from '../errors.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
+import { listDisks } from '../../services/ec2/index.ts';
 import { open } from 'node:fs/promises';
 import { Gmac } from '../../../base/crypto/gcm.ts';
 import { EngineError } from '../../../keys/engine/protocol/messages.ts';
@@ -9,8 +13,8 @@ import type { Row } from '../../platform/database/contract.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { FileRef } from '../../platform/database/table.ts';
-import { generationOf } from '../../services/s3/index.ts';
-import { ArchiveWriter } from '../repository/archive.ts';
+import { bucketTable, generationOf } from '../../services/s3/index.ts';
+import { ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { pathWithin, readUpTo } from '../repository/folder.ts';
 import type { ContentSummary } from '../repository/point.ts';
@@ -31,6 +35,8 @@ const MAX_LOST_ROWS = 3;
 interface ContentRef {
   readonly ref: FileRef;
   readonly row: string;
+  /** The owner, if the content is an object's. Other content may use the reserve. */
+  readonly account: string | undefined;
   /** The content's name in the bucket. It is undefined if the content is in the data folder. */
   readonly generation: string | undefined;
 }
@@ -38,6 +44,21 @@ interface ContentRef {
 interface RangeRef extends ContentRef {
   readonly at: number;
   readonly size: number;
+}
+
+/** Like `ContentWriter.write`. If the repository refuses a write, it writes an index that skips content. */
+export async function writeContent(
+  create: () => ContentWriter,
+  rows: () => Iterable<Row> | AsyncIterable<Row>,
+  reserve: Reserve | undefined,
+): Promise<ContentSummary> {
+  const writer = create();
+  return writer.write(rows()).catch(async (error: unknown) => {
+    if (reserve === undefined || !isRefusedWrite(error)) throw error;
+    reserve.pause();
+    await writer.discard();
+    return create().write(rows());
+  });
 }
 
 export class ContentWriter {
@@ -52,9 +73,14 @@ export class ContentWriter {
   readonly #captures: Capture[] = [];
   readonly #name: string;
   readonly #lostRows = new Set<string>();
+  readonly #reserve: Reserve | undefined;
+  #skipped: Record<string, number> | undefined;
+  #diskAccounts: Promise<ReadonlyMap<string, string>> | undefined;
   #lost = 0;
 
-  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean) {
+  /** Without a reserve, no content is skipped. */
+  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean, reserve?: Reserve) {
+    this.#reserve = reserve;
     this.#patiently = patienceOf(repository, isLone);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
     this.#name = name;
@@ -78,14 +104,39 @@ export class ContentWriter {
     const { authenticator } = this.#source;
     // An interrupted attempt may have published the ranges already. If those differ from these, one attempt
     // could not read some of them, so report a loss.
-    if (!(await this.#archive.publishUnlessTaken(authenticator)))
-      await this.#addLost(rangesName(this.#name), 'some small objects');
+    if (!(await this.#archive.publishUnlessTaken(authenticator, this.#skippedFacts()))) {
+      const name = rangesName(this.#name);
+      const earlier = await openArchive<ContentSummary>(this.#repository, name).catch(ignoreDamage);
+      this.#skipped = earlier?.summary.skipped ?? this.#skipped;
+      if (this.#skipped === undefined) await this.#addLost(name, 'some small objects');
+    }
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
     for (const capture of this.#captures) await this.#copyCapture(capture);
     const lost = this.#lost;
-    const summary = { lost, ...(lost > 0 && { lostRows: [...this.#lostRows] }) };
+    const summary = { lost, ...(lost > 0 && { lostRows: [...this.#lostRows] }), ...this.#skippedFacts() };
     return (await this.#index.publish(summary, authenticator)).summary;
+  }
+
+  /** Removes the uploads of a `write` that has failed. */
+  async discard(): Promise<void> {
+    for (const { uploadId } of [this.#index, this.#archive]) await this.#repository.removeUnique(uploadId);
+  }
+
+  #skippedFacts(): Pick<ContentSummary, 'skipped'> {
+    return this.#skipped ? { skipped: this.#skipped } : {};
+  }
+
+  #skip(account: string, bytes: number): void {
+    this.#skipped ??= {};
+    this.#skipped[account] = (this.#skipped[account] ?? 0) + bytes;
+  }
+
+  /** Runs `write`, and returns true, unless it would take `bytes` of an account into the reserve. */
+  async #ifSpace(account: string | undefined, bytes: number, write: () => Promise<void>): Promise<boolean> {
+    const run = () => write().then(() => true);
+    if (account === undefined || this.#reserve === undefined) return run();
+    return (await this.#reserve.spend(bytes, run)) ?? false;
   }
 
   async #addRow(raw: Row): Promise<void> {
@@ -93,11 +144,13 @@ export class ContentWriter {
     if (table.files === 'none') return;
     const stored = decodeRow<object>(raw);
     const row = `${raw.table} ${raw.id}`;
+    const bucket = table.charges === 'none' ? undefined : table.charges.of(stored)?.bucket;
+    const account = bucket && ((await this.#source.rows.get(bucketTable, bucket))?.value.account ?? bucket);
     for (const ref of table.files.of(stored.value)) {
       if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
       else if (table.name === bundleTable.name)
         await this.#copyFrom(ref.path, row, () => this.#source.tiles.readBundle(stored.value as Bundle));
-      else this.#addRef(ref, row);
+      else this.#addRef(ref, row, account);
       if (!ref.isList) continue;
       const list = () => this.#source.listedFiles(table, stored);
       const listed = await this.#patiently(list).catch((error: unknown) => {
@@ -115,15 +168,15 @@ export class ContentWriter {
           offsetOf(ref),
           listed.map(({ sizes: _, gmac: __, ...file }) => file),
         ]);
-      for (const each of listed ?? []) this.#addRef(each, row);
+      for (const each of listed ?? []) this.#addRef(each, row, account);
     }
   }
 
-  #addRef(ref: FileRef, row: string): void {
+  #addRef(ref: FileRef, row: string, account: string | undefined): void {
     const { range } = ref;
     const generation = this.#bucket && generationOf(ref);
-    if (range === 'whole') this.#files.push({ ref, row, generation });
-    else this.#ranges.push({ ref, row, generation, at: range.at, size: range.size });
+    if (range === 'whole') this.#files.push({ ref, row, account, generation });
+    else this.#ranges.push({ ref, row, account, generation, at: range.at, size: range.size });
   }
 
   /** Damaged bytes are recorded as lost. That stops pruning, so a restore can still use an earlier copy. */
@@ -143,29 +196,34 @@ export class ContentWriter {
   }
 
   async #flushRanges(): Promise<void> {
-    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), ({ ref }) => ref.path))
-      await this.#copyRanges(
-        path,
-        ranges.sort((a, b) => a.at - b.at),
-      );
+    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), ({ ref }) => ref.path)) {
+      ranges.sort((a, b) => a.at - b.at);
+      const bytes = ranges.reduce((sum, { size }) => sum + size, 0);
+      if (await this.#ifSpace(ranges[0]?.account, bytes, () => this.#copyRanges(path, ranges))) continue;
+      for (const { account = '', size } of ranges) this.#skip(account, size);
+    }
   }
 
   async #flushFiles(): Promise<void> {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
-      const copied = await Promise.all(
-        files.map(({ ref, generation }) =>
-          this.#bucket && generation
-            ? this.#bucket.copy(copyName(ref.path), generation, ref)
-            : this.#repository.copy(copyName(ref.path), {
-                ...ref,
-                path: pathWithin(this.#source.data, ref.path),
-              }),
-        ),
-      );
-      for (const [i, { ref, row }] of files.entries())
-        await (copied[i] ? this.#index.add(['file', ref.path]) : this.#addLost(ref.path, row));
+      const outcomes = await Promise.all(files.map((file) => this.#copyFile(file)));
+      for (const [i, { ref, row, account = '' }] of files.entries())
+        if (outcomes[i] === 'skipped') this.#skip(account, ref.sizes?.min ?? 0);
+        else await (outcomes[i] === 'copied' ? this.#index.add(['file', ref.path]) : this.#addLost(ref.path, row));
     }
+  }
+
+  async #copyFile({ ref, account, generation }: ContentRef): Promise<'copied' | 'lost' | 'skipped'> {
+    const name = copyName(ref.path);
+    let isCopied = false;
+    const hasSpace = await this.#ifSpace(account, ref.sizes?.max ?? 0, async () => {
+      isCopied = await (this.#bucket && generation
+        ? this.#bucket.copy(name, generation, ref)
+        : this.#repository.copy(name, { ...ref, path: pathWithin(this.#source.data, ref.path) }));
+    });
+    if (hasSpace) return isCopied ? 'copied' : 'lost';
+    return (await this.#repository.copy(name, null)) ? 'copied' : 'skipped';
   }
 
   /** Calls `read` only if the repository lacks the content. */
@@ -187,8 +245,19 @@ export class ContentWriter {
       (await this.#patiently(() => captures.readManifest(capture)));
     if (manifest === undefined) return this.#addLost(path, capture.disk);
     await this.#copyFrom(path, capture.disk, async () => manifest.bytes);
-    for (const entry of manifest)
-      await this.#copyFrom(blockPath(entry[1]), capture.disk, () => captures.readBlock(capture, entry));
+    const account = (await this.#accountsOfDisks()).get(capture.disk) ?? capture.disk;
+    for (const entry of manifest) {
+      const block = blockPath(entry[1]);
+      const copy = () => this.#copyFrom(block, capture.disk, () => captures.readBlock(capture, entry));
+      if (await this.#ifSpace(account, BLOCK_SIZE, copy)) continue;
+      if (await repository.copy(copyName(block), null)) await this.#index.add(['file', block]);
+      else this.#skip(account, BLOCK_SIZE);
+    }
+  }
+
+  #accountsOfDisks(): Promise<ReadonlyMap<string, string>> {
+    this.#diskAccounts ??= listDisks(this.#source.rows).then((disks) => new Map(disks.map(({ id, account }) => [id, account])));
+    return this.#diskAccounts;
   }
 
   /**

@@ -9,6 +9,7 @@
  * The timer then opens a new one, which catches up.
  */
 
+import { isRefusedWrite } from '../repository/reserve.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -27,7 +28,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
 import { drainingWriter } from './drain.ts';
 import type { BackupSession, SessionParts } from './session.ts';
-import { openSession, readHead } from './session.ts';
+import { freeFullRepository, openSession, readHead } from './session.ts';
 
 const POINT_EVERY_MS = 5000;
 const MAINTAIN_EVERY_MS = 600_000;
@@ -66,6 +67,10 @@ export class ContinuousBackup implements Backup {
   #opening: Promise<BackupSession> | undefined;
   #session: BackupSession | undefined;
   #stopPolling: (() => void) | undefined;
+  /** No session opens until this has settled. */
+  #freeing: Promise<unknown> | undefined;
+  /** Whether the last session ended with a refused write. */
+  #isFull = false;
   #isStopped = false;
   #wantsSnapshot = false;
   /** Set if the next point is written for `writeLastPoint`. */
@@ -102,6 +107,7 @@ export class ContinuousBackup implements Backup {
           segment: point.journal.last.first,
         },
       }),
+      ...(session?.writer.backlog.current && { backlog: session.writer.backlog.current }),
       incomplete: session?.writer.incomplete ?? 0,
       ...(session && { volumes: session.volumes.oldest }),
     };
@@ -203,20 +209,31 @@ export class ContinuousBackup implements Backup {
     return !this.#isStopped && !this.#parts.isClosed();
   }
 
-  async prune(): Promise<number> {
-    await this.maintain(true);
+  async prune(allowsIncomplete = false): Promise<number> {
+    await this.maintain(true, allowsIncomplete);
     return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
   }
 
   /** See `BackupSession.maintain`. */
-  maintain(now: boolean): Promise<void> {
+  maintain(now: boolean, allowsIncomplete = false): Promise<void> {
+    const writePoint = (withSnapshot: boolean): Promise<void> => {
+      this.#wantsSnapshot ||= withSnapshot;
+      return this.#writePoint();
+    };
+    const run = async (): Promise<void> => {
+      await this.#writePoint();
+      await (await this.#open()).maintain(writePoint, now, allowsIncomplete);
+    };
     return this.#maintenance.run(async () => {
       try {
-        await this.#writePoint();
-        await (await this.#open()).maintain((withSnapshot) => {
-          this.#wantsSnapshot ||= withSnapshot;
-          return this.#writePoint();
-        }, now);
+        await run().catch(async (error: unknown) => {
+          if (!isRefusedWrite(error)) throw error;
+          this.#fail(this.#abort, error);
+          const access = accessThrough(this.#child, this.#abort.signal, this.#parts.term?.confirm);
+          const freeing = freeFullRepository(this.#parts, access, now, allowsIncomplete);
+          this.#freeing = Promise.allSettled([freeing]);
+          await freeing.then(run);
+        });
         this.#maintenanceFailure = undefined;
         this.#maintenanceRetryMs = RETRY_MS;
       } catch (error) {
@@ -254,9 +271,9 @@ export class ContinuousBackup implements Backup {
     const now = performance.now();
     if (now >= this.#nextPoint) {
       this.#nextPoint = now + POINT_EVERY_MS;
-      this.#writePoint().catch(() => undefined);
+      this.#writePoint().then(() => this.#catchUp()).catch(() => undefined);
     }
-    if (now >= this.#nextMaintenance && this.#failure === undefined) {
+    if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
       this.maintain(false).catch(() => undefined);
     }
@@ -264,6 +281,10 @@ export class ContinuousBackup implements Backup {
       this.#lastCapture = now;
       void this.#captureVolumes();
     }
+  }
+
+  async #catchUp(): Promise<void> {
+    if (this.#session?.writer.incomplete === 0 && (await this.#session.canCatchUp())) this.#nextMaintenance = 0;
   }
 
   async #captureVolumes(): Promise<void> {
@@ -316,6 +337,7 @@ export class ContinuousBackup implements Backup {
     const failed = (error: unknown): void => this.#fail(abort, error);
     this.#opening ??= (async () => {
       try {
+        await this.#freeing;
         const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
         this.#session = await openSession(this.#parts, access, failed);
         // An idle server writes no point, so it takes a probe to find out whether an outage is over.
@@ -336,6 +358,7 @@ export class ContinuousBackup implements Backup {
     this.#abort = new AbortController();
     this.#opening = undefined;
     this.#isDown = true;
+    this.#isFull = isRefusedWrite(error);
     this.#lastCapture = Number.NEGATIVE_INFINITY;
     this.#nextPoint = performance.now() + RETRY_MS;
     this.#report(messageOf(error));

@@ -3,7 +3,7 @@
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
-import type { Point } from '../repository/point.ts';
+import { backlogText, type Point } from '../repository/point.ts';
 import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 
@@ -95,7 +95,9 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
         await captureVolumes(session).catch((error: unknown) =>
           writeWithContent(session).then(() => Promise.reject(error)),
         );
-        return { point: await writeWithContent(session), lost: session.lacksContent() ? LOST : undefined };
+        const point = await writeWithContent(session);
+        if (point.backlog) return { point, lost: `the repository lacks ${backlogText(point.backlog)}` };
+        return { point, lost: session.lacksContent() ? LOST : undefined };
       }),
     writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),
     writePoint: () => run(() => parts.writePoint()),

@@ -2,19 +2,21 @@
  * The upkeep of a repository during a session: it takes the snapshots that are due, and prunes old points.
  */
 
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
+import { removeSuperseded } from './superseded.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore } from '../record.ts';
-import type { Point } from '../repository/point.ts';
+import { backlogText, isComplete, type Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { firstRetained, listNumbered, pointNumberOf } from '../repository/repository.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { KnownSnapshot } from './prune.ts';
-import { listSnapshots, type Pruner } from './prune.ts';
+import { listSnapshots, type Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
 /** What a session knows about its repository. It changes as points are written. */
@@ -36,43 +38,130 @@ export interface MaintenanceParts {
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   readonly pruner: Pruner;
+  readonly reserve: Reserve;
   readonly writer: PointWriter;
   readonly volumes: VolumeChanges;
   readonly state: SessionState;
 }
+
+type PruningParts = Omit<MaintenanceParts, 'volumes' | 'reserve'>;
+
+const ALLOW_INCOMPLETE = 'lockholm backup prune --now --allow-incomplete';
 
 export type WritePoint = (withSnapshot: boolean) => Promise<void>;
 
 /** A snapshot that lacks content is repeated after this time. */
 const RETRY_SNAPSHOT_MS = 3_600_000;
 
+const RETRY_CATCH_UP_MS = 30_000;
+const MAX_ATTEMPTS = 3;
+
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
 /** See `BackupSession.maintain`. */
-export async function maintain(parts: MaintenanceParts, writePoint: WritePoint, now: boolean): Promise<void> {
-  const { pruner, state } = parts;
+export async function maintain(
+  parts: MaintenanceParts,
+  writePoint: WritePoint,
+  now: boolean,
+  allowsIncomplete: boolean,
+): Promise<void> {
   await completeSnapshots(parts);
+  if (parts.state.isSuccessor) parts.pruner.repository.rereadRemovals();
+  await (now ? pruneNow(parts, writePoint, allowsIncomplete) : pruneByRetention(parts, writePoint));
+}
+
+const lostContent = (snapshot: KnownSnapshot | undefined, outcome: string): BackupError =>
+  new BackupError(
+    'damaged',
+    `the newest snapshot lacks content that is lost or damaged${examplesOf(snapshot)}, so ${outcome}: ` +
+      `lockholm backup verify names all of it; restore or delete it, or give it up with ${ALLOW_INCOMPLETE}`,
+  );
+
+async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+  const { state, writer } = parts;
   const last = state.snapshots.at(-1);
-  const interval = last?.lost === 0 && !state.hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
-  if (state.isSuccessor) pruner.repository.rereadRemovals();
-  const isDue = now || (await isSnapshotDue(parts, last, interval));
-  const unread = await captureVolumes(parts, writePoint, isDue);
+  let interval = last?.lost === 0 && !state.hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
+  // A snapshot that cannot be complete would only use up the reserve.
+  if (writer.backlog.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
+  const isDue = await isSnapshotDue(parts, last, interval);
+  await captureVolumes(parts, writePoint, isDue);
   if (isDue) await takeSnapshot(parts, writePoint);
+  const kept = await findFirstToKeep(parts);
+  if (kept !== undefined) await pruneBefore(parts, kept).then(() => parts.reserve.resume());
   const newest = state.snapshots.at(-1);
-  if (newest?.lost !== 0 || (now && newest.id === last?.id))
+  if (newest?.lost !== 0) throw lostContent(newest, 'the last complete point is not pruned');
+}
+
+/**
+ * Returns whether a snapshot could copy the skipped content. The backlog may include overwritten content, so
+ * `mayGuess` allows an attempt each hour even if it does not fit.
+ */
+export async function canCatchUp(
+  { writer, reserve, source, state }: MaintenanceParts,
+  mayGuess: boolean,
+): Promise<boolean> {
+  const backlog = writer.backlog.current;
+  if (backlog === undefined) return false;
+  const space = await reserve.available();
+  const last = state.snapshots.at(-1);
+  const forSnapshot = 2 * (last?.size ?? 0);
+  const bytes = Object.values(backlog.bytes).reduce((sum, each) => sum + each, 0);
+  const age = Math.abs(source.clock.now() - (last?.time ?? 0));
+  // An attempt that has just failed is not repeated at once, because each one stores all rows.
+  if (last?.skipped && age < RETRY_CATCH_UP_MS) return false;
+  return space > forSnapshot + (mayGuess && age >= RETRY_SNAPSHOT_MS ? 0 : bytes);
+}
+
+/** Keeps only a new snapshot. If its content does not fit, space is freed, and it is taken again. */
+async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
+  const { state, writer, reserve } = parts;
+  const last = state.snapshots.at(-1);
+  let unread: readonly string[] = [];
+  for (let attempts = 0; attempts < MAX_ATTEMPTS; attempts++) {
+    const wasBehind = writer.backlog.current !== undefined;
+    if (wasBehind) await freeSpace(parts, true, allowsIncomplete).then(() => reserve.resume());
+    unread = await captureVolumes(parts, writePoint, true);
+    await takeSnapshot(parts, writePoint);
+    // Volumes are not renewed while content is behind, so they need another snapshot after a catch-up.
+    if (writer.backlog.current ? wasBehind : !wasBehind || unread.length === 0) break;
+  }
+  const newest = state.snapshots.at(-1);
+  if (newest === undefined || newest.id === last?.id || (newest.lost !== 0 && !allowsIncomplete))
+    throw lostContent(newest, 'nothing is pruned');
+  if (newest.skipped && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `the newest snapshot lacks content that is lost or damaged${examplesOf(newest)}, so nothing is pruned: ` +
-        'lockholm backup verify names all of it; restore or delete it',
+      `a new snapshot lacks ${backlogText({ since: newest.time, bytes: newest.skipped })}. ` +
+        `Add space, or give up the last point that has all its content with ${ALLOW_INCOMPLETE}`,
     );
-  if (now && unread.length > 0)
+  if (unread.length > 0 && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output`,
+      `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output, or use ${ALLOW_INCOMPLETE}`,
     );
-  const kept = now ? newest : await findFirstToKeep(parts);
-  if (kept !== undefined) await pruneBefore(parts, kept);
+  await pruneBefore(parts, newest);
+  reserve.resume();
+}
+
+/**
+ * Removes what it can without a new snapshot, and so works if the repository refuses all writes. Without
+ * `now`, it removes only what is past the retention. It keeps the newest complete point, unless
+ * `allowsIncomplete` is set.
+ */
+export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
+  const { source, pruner, writer, state } = parts;
+  const { repository } = pruner;
+  const complete = state.snapshots.findLast(isComplete);
+  const kept = now ? complete : await findFirstToKeep(parts);
+  if (kept !== undefined && kept.number > (await firstRetained(repository)))
+    await pruneBefore(parts, kept).catch((error: unknown) => isRefusedWrite(error) || ignoreDamage(error));
+  const base = complete ?? (allowsIncomplete ? state.snapshots.at(-1) : undefined);
+  if (!now || base === undefined) return;
+  await removeSuperseded(repository, source, base, {
+    onlyComplete: !allowsIncomplete,
+    requireSoleWriter: () => requireSoleWriter(repository, writer),
+  });
 }
 
 /** Waits until the content of all points is copied, then lists the snapshots again. */
@@ -115,10 +204,14 @@ async function captureVolumes(
   writePoint: WritePoint,
   withSnapshot: boolean,
 ): Promise<readonly string[]> {
+  // Earlier captures must stay while the repository may lack blocks of their replacements.
+  const keepAll = async () => [...new Set((await source.captures.list()).map(({ disk }) => disk))];
+  if (writer.backlog.current) return keepAll();
   const { obsolete, failed } = await source.captures.take(withSnapshot);
   if (obsolete.length > 0) {
     await writePoint(false);
     await writer.copied();
+    if (writer.backlog.current) return keepAll();
   }
   return [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
 }
@@ -135,7 +228,7 @@ async function takeSnapshot(
 }
 
 /** Returns the oldest snapshot that the retention needs, or undefined if nothing may be pruned now. */
-async function findFirstToKeep(parts: MaintenanceParts): Promise<Point | undefined> {
+async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
   // The snapshot may have taken days, and the guard would take an old reading for a jump of the clock.
   const time = source.clock.now();
@@ -146,13 +239,13 @@ async function findFirstToKeep(parts: MaintenanceParts): Promise<Point | undefin
   // A snapshot that was taken while the clock was behind must not displace those before it.
   const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
   const kept = snapshots.findLast(
-    (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
+    (each) => isComplete(each) && (each.number === first || (each.time <= limit && each.number < recent)),
   );
   const record = await getBackup(source.rows, id);
   return kept === undefined || kept.number <= (record?.value.firstPoint ?? 1) ? undefined : kept;
 }
 
-async function pruneBefore({ id, source, pruner, writer }: MaintenanceParts, kept: Point): Promise<void> {
+async function pruneBefore({ id, source, pruner, writer }: PruningParts, kept: Point): Promise<void> {
   await writer.checkNotReplaced();
   await pruner.prune(kept, writer);
   // The record changes last, so that it never claims less than the repository holds.

@@ -10,20 +10,22 @@
  * crash.
  */
 
+import { BacklogCounter } from './backlog.ts';
+import type { Reserve } from '../repository/reserve.ts';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row, StoreCut } from '../../platform/database/contract.ts';
 import { getRotationRecord } from '../../seal/rotation-record.ts';
-import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
+import { BackupError, damagedFile, ignoreDamage, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
-import { ArchiveWriter, openPoint } from '../repository/archive.ts';
-import type { Point } from '../repository/point.ts';
+import { ArchiveWriter, openArchive, openPoint } from '../repository/archive.ts';
+import type { ContentSummary, Point } from '../repository/point.ts';
 import { outlineOf, withPending } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
-import { ContentWriter } from './content.ts';
+import { ContentWriter, writeContent } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments } from './stale-segments.ts';
@@ -43,6 +45,7 @@ export interface PointWriterParts {
   readonly id: string;
   readonly head: Archive<Point> | undefined;
   readonly isLone: boolean;
+  readonly reserve?: Reserve;
   /** Records what the repository is about to hold. */
   readonly announce: (point: Point) => Promise<void>;
   /** Called when work in the background fails. */
@@ -53,6 +56,7 @@ export interface PointWriterParts {
 
 export class PointWriter {
   head: Archive<Point> | undefined;
+  readonly backlog: BacklogCounter;
   readonly #parts: PointWriterParts;
   /** See `Point.pending`. */
   readonly #pending: Set<string>;
@@ -65,6 +69,7 @@ export class PointWriter {
     this.#parts = parts;
     this.head = parts.head;
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
+    this.backlog = new BacklogCounter(this.#headOfThisSeal());
   }
 
   /** A point of an earlier seal cannot be authenticated, so nothing is built on its content. */
@@ -180,7 +185,7 @@ export class PointWriter {
     const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
     if (content !== null && rows.length < MAX_KEPT_ROWS)
-      await waitBriefly(inBackground(this.#copyContent(name, content, rows)));
+      await waitBriefly(inBackground(this.#copyContent(name, { ...point, content }, () => rows)));
     const published = await this.#publish(archive, { ...point, content });
     if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
@@ -296,6 +301,7 @@ export class PointWriter {
     return (
       state(point) === state(before) &&
       before.pending.length === this.#pending.size &&
+      before.backlog?.since === this.backlog.current?.since &&
       Math.abs(point.time - before.time) < IDLE_MS &&
       (point.position === before.position || (point.hasChanges && (await this.#hasOnlyHeartbeats(before))))
     );
@@ -334,7 +340,7 @@ export class PointWriter {
     if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
     await this.#checkNotReplaced(point);
-    const summary = withPending(point, this.#pending);
+    const summary = withPending(point, this.#pending, this.backlog.current);
     this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
     // A missing point is normally detected through its successor. The newest has none, so record its number.
     await putFile(repository, endName(point.number), '');
@@ -347,6 +353,7 @@ export class PointWriter {
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
+    this.backlog.beginSnapshot(point);
     await writeRows(archive, source, instant, undefined);
     await this.#release(cut);
     await writeJournal(archive, instant);
@@ -361,16 +368,21 @@ export class PointWriter {
 
   async #copyContentOf(archive: Archive<Point>): Promise<void> {
     const { repository, source } = this.#parts;
-    const { content } = archive.summary;
-    if (content === null || (await repository.size(content)) !== undefined) return;
-    await this.#copyContent(archive.name, content, readContentRows(repository, archive, source));
+    await this.#copyContent(archive.name, archive.summary, () => readContentRows(repository, archive, source));
   }
 
-  async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
-    const { repository, source, isLone } = this.#parts;
-    const { lost } = await new ContentWriter(repository, source, name, isLone).write(rows);
+  async #copyContent(of: string, point: Point, rows: () => Iterable<Row> | AsyncIterable<Row>): Promise<void> {
+    const { repository, source, isLone, reserve } = this.#parts;
+    const { content } = point;
+    if (content === null) return;
+    const create = () => new ContentWriter(repository, source, content, isLone, reserve);
+    const index =
+      (await repository.size(content)) === undefined
+        ? await writeContent(create, rows, reserve)
+        : (await openArchive<ContentSummary>(repository, content).catch(ignoreDamage))?.summary;
+    this.backlog.count(point, of === snapshotName(point), index?.skipped);
     this.#pending.delete(of);
-    if (lost > 0) this.#parts.lost?.();
+    if (index?.lost) this.#parts.lost?.();
   }
 
   async #release(cut: StoreCut): Promise<void> {

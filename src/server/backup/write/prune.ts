@@ -1,5 +1,6 @@
 /** Removes the points before a complete snapshot, and the files that only they need. */
 
+import { isRefusedWrite } from '../repository/reserve.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { changedPoints, ignoreDamage, missingFile } from '../errors.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
@@ -30,6 +31,8 @@ const UNUSED_AT_ONCE = 10_000;
 export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
   /** See `ContentSummary.lost`. Undefined while the content is being copied. */
   readonly lost: number | undefined;
+  /** The bytes of its rows and small objects, which a new snapshot stores again. */
+  readonly size: number;
 }
 
 /**
@@ -53,7 +56,8 @@ export async function listSnapshots(
     )
       continue;
     const content = await read<ContentSummary>(snapshot.content);
-    found.push({ ...content, ...snapshot, lost: content?.lost });
+    const ranges = await repository.size(rangesName(snapshot.content)).catch(ignoreDamage);
+    found.push({ ...content, ...snapshot, lost: content?.lost, size: snapshot.records.size + (ranges ?? 0) });
   }
   return found;
 }
@@ -105,7 +109,12 @@ export class Pruner {
     for (const name of own) await checkArchive(repository, name);
     for (const name of images) await readCopy(repository, name);
     await this.#checkCopies(kept, content);
-    await putFile(repository, startName(kept.number), '');
+    const mark = () => putFile(repository, startName(kept.number), '');
+    // If the marker does not fit, the removals make space for it.
+    const isMarked = await mark().then(
+      () => true,
+      (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
+    );
     await repository.removePointsBefore(kept);
     this.#used = new Set();
     try {
@@ -116,6 +125,7 @@ export class Pruner {
     } finally {
       this.#used = undefined;
     }
+    if (!isMarked) await mark();
   }
 
   /**

@@ -9,6 +9,7 @@
  * what the repository contains. After a failure that may be wrong, so continuous.ts opens a new session.
  */
 
+import { Reserve } from '../repository/reserve.ts';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
@@ -30,7 +31,7 @@ import {
 } from '../repository/repository.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
 import { isOfEarlierSeal, requireAuthentic } from './authentic.ts';
-import { maintain, type SessionState, type WritePoint } from './maintenance.ts';
+import { canCatchUp, freeSpace, maintain, type SessionState, type WritePoint } from './maintenance.ts';
 import { PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
@@ -215,7 +216,9 @@ export interface BackupSession {
    * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The
    * writer MUST have written a point.
    */
-  maintain(writePoint: WritePoint, now: boolean): Promise<void>;
+  maintain(writePoint: WritePoint, now: boolean, allowsIncomplete?: boolean): Promise<void>;
+  /** Whether content was skipped, and there is now space for it. */
+  canCatchUp(): Promise<boolean>;
 }
 
 /** Rejects like `readOwnHead`. */
@@ -234,12 +237,14 @@ export async function openSession(
     hasLostContent: false,
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
   };
+  const reserve = new Reserve(repository);
   const writer: PointWriter = new PointWriter({
     source,
     repository,
     id,
     head,
     isLone: false,
+    reserve,
     announce: pointRecorder(parts, id, state, () => writer.head?.summary.seal ?? 1),
     failed,
     lost() {
@@ -247,8 +252,8 @@ export async function openSession(
     },
   });
   writer.resume();
-  const volumes = trackVolumes(source, repository, writer, state);
-  const maintenance = { id, source, days, guard, pruner, writer, volumes, state };
+  const volumes = trackVolumes(source, repository, reserve, writer, state);
+  const maintenance = { id, source, days, guard, pruner, reserve, writer, volumes, state };
   return {
     id,
     writer,
@@ -256,8 +261,27 @@ export async function openSession(
     snapshots: () => state.snapshots,
     lacksContent: () => state.hasLostContent || (state.snapshots.at(-1)?.lost ?? 0) > 0,
     probe: () => repository.probe(),
-    maintain: (writePoint, now) => maintain(maintenance, writePoint, now),
+    maintain: (writePoint, now, allowsIncomplete = false) => maintain(maintenance, writePoint, now, allowsIncomplete),
+    canCatchUp: () => canCatchUp(maintenance, false),
   };
+}
+
+/** Like `freeSpace`, for a repository that is too full for a session. No session may be open meanwhile. */
+export async function freeFullRepository(
+  parts: SessionParts,
+  access: RepositoryAccess,
+  now: boolean,
+  allowsIncomplete: boolean,
+): Promise<void> {
+  const { source } = parts;
+  const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
+  const { id, head } = await readOwnHead(access, parts);
+  await access.removeUploads();
+  const state = { snapshots: await listSnapshots(access, source), hasLostContent: false, isSuccessor: false };
+  // This writer only checks that no other server has continued the repository.
+  const unused = async () => undefined;
+  const writer = new PointWriter({ source, repository: access, id, head, isLone: false, announce: unused, failed: unused });
+  await freeSpace({ ...parts, id, pruner, writer, state }, now, allowsIncomplete);
 }
 
 /** Returns a function that adds a point to the server's record of the repository `id`. */
@@ -300,12 +324,15 @@ function pointRecorder(
 function trackVolumes(
   source: BackupSource,
   repository: Pruner['repository'],
+  reserve: Reserve,
   writer: PointWriter,
   state: SessionState,
 ): VolumeChanges {
   return new VolumeChanges({
     source,
     repository,
+    reserve,
+    hasBacklog: () => writer.backlog.current !== undefined,
     copied: () => writer.copied(),
     async remove(names) {
       // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.

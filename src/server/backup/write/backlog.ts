@@ -1,0 +1,47 @@
+/**
+ * Sums the content that was skipped for lack of space. Each point carries the sum, so it survives a restart.
+ * The content catches up with a snapshot, which names all content that is still needed.
+ */
+
+import type { Backlog, BytesByAccount, Point } from '../repository/point.ts';
+
+/** A point names this many accounts, so that it stays small. */
+const MAX_ACCOUNTS = 10;
+const OTHERS = 'others';
+
+function add(backlog: Backlog | undefined, time: number, skipped?: BytesByAccount): Backlog | undefined {
+  if (skipped === undefined) return backlog;
+  const { [OTHERS]: others = 0, ...sums } = { ...backlog?.bytes };
+  for (const [account, bytes] of Object.entries(skipped)) sums[account] = (sums[account] ?? 0) + bytes;
+  const named = Object.entries(sums).sort(([, a], [, b]) => b - a);
+  const rest = named.splice(MAX_ACCOUNTS).reduce((sum, [, bytes]) => sum + bytes, others);
+  return {
+    since: Math.min(backlog?.since ?? time, time),
+    bytes: { ...Object.fromEntries(named), ...(rest > 0 && { [OTHERS]: rest }) },
+  };
+}
+
+export class BacklogCounter {
+  current: Backlog | undefined;
+  /** The number of the last snapshot that was begun, and what was skipped after it. */
+  #snapshot: { readonly number: number; later?: Backlog | undefined } | undefined;
+
+  constructor(head: Point | undefined) {
+    this.current = head?.backlog;
+  }
+
+  beginSnapshot({ number }: Point): void {
+    this.#snapshot = { number };
+  }
+
+  /** Counts the finished content of a point or a snapshot. That of a snapshot replaces all earlier counts. */
+  count({ number, time }: Point, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
+    const snapshot = this.#snapshot;
+    if (isSnapshot && snapshot?.number === number) {
+      this.current = add(snapshot.later, this.current?.since ?? time, skipped);
+      return;
+    }
+    this.current = add(this.current, time, skipped);
+    if (snapshot && number > snapshot.number) snapshot.later = add(snapshot.later, time, skipped);
+  }
+}
