@@ -10,7 +10,7 @@ const QUESTION = new RegExp(
     '\\bstore [!=]== null',
     `\\b${PART}(?:\\s+(?:[!=]==|&&|\\|\\||\\?)|\\?\\.)`,
     `(?:!|if \\(|&& |\\|\\| )(?:\\w+\\.)*${PART}(?![\\w.(])`,
-    '\\binstanceof (?:CommitTracker|NodeCommits|PostgresStore|SqliteStore)\\b',
+    '\\binstanceof (?:LocalBacklog|SharedBacklog|PostgresStore|SqliteStore)\\b',
   ].join('|'),
 );
 
@@ -56,7 +56,7 @@ test('the question is found in its usual forms', () => {
     'isNode ? a : b',
     'if (membership.isNode) stop();',
     'const isAlone = !front.isNode;',
-    'commits instanceof NodeCommits',
+    'backlog instanceof SharedBacklog',
   ])
     assert.match(code, QUESTION);
   for (const code of ['{ isNode: membership.isNode }', 'if (isNode(yaml))', 'await postgres.now()'])

@@ -19,7 +19,6 @@ import type { VolumeClient } from '../../keys/volume-host/client.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Leader, LeaderWork } from '../platform/database/leader.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
@@ -35,9 +34,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
 import { imageRepository } from './image-repository.ts';
-import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
-import { SharedBackup } from './nodes/shared-backup.ts';
 import type { WatchedBackup } from './problems.ts';
 import { listBackups } from './record.ts';
 import { isHeld, refuseHeld, storeHold } from './recover/stored-hold.ts';
@@ -49,9 +46,8 @@ import { runHandOvers } from './stop/run-hand-overs.ts';
 import { Captures } from './volumes/captures.ts';
 import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
-import { CommitTracker } from './write/commit-tracker.ts';
+import type { CommitTracker } from './write/commit-tracker.ts';
 import type { ContinuousParts } from './write/continuous.ts';
-import { ContinuousBackup } from './write/continuous.ts';
 import { JournalSegments } from './write/journal-segments.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
 import type { SessionParts } from './write/session.ts';
@@ -62,13 +58,12 @@ const MIN_FREE_BYTES = 2 * 1024 ** 3;
 /** This allows for the difference between the clocks of two nodes. */
 const RECENT_MS = 150_000;
 
-interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
+interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'isNode'> {
   readonly seal: CallSeal;
   readonly tables: Tables;
   readonly rows: FrontRows;
   readonly domain: Domain;
-  readonly postgres: PostgresStore | undefined;
-  readonly commits: CommitTracker | NodeCommits;
+  readonly commits: CommitTracker;
   readonly node: string;
   readonly leader: Leader;
   readonly audit: Pick<Audit, 'journal' | 'lastTimeFound'>;
@@ -131,13 +126,13 @@ export async function repositoryBucket(
  * Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`.
  */
 export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
-  const { settings, live, log, clock, closing, rows, postgres, events, volumeHost } = front;
+  const { settings, live, log, clock, closing, rows, isNode, events, volumeHost } = front;
   const { data, backup: path } = settings;
   const bucket = await repositoryBucket(settings, front.seal);
   if (path !== null && !bucket) requireOutside(data, path);
   const stopping = new AbortController();
   const source = openSource(front, stopping.signal, mayRemove);
-  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && front.node), (open) =>
+  const lone = closing.adopt(new LoneSnapshots(source, events, log, isNode ? front.node : undefined), (open) =>
     open.stop(),
   );
   const standing: Standing = { isStarted: false };
@@ -151,7 +146,7 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
   async function mayRemove(): Promise<boolean> {
     await lone.copied(parts.isDiskNearlyFull);
     // Another node may be writing a lone snapshot.
-    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
+    if (isNode && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
     return (await continuous?.mayRemove()) ?? true;
   }
 
@@ -200,12 +195,11 @@ function openSource(
   mayRemove: () => Promise<boolean>,
 ): BackupSource {
   const { settings, live, log, clock, closing, tables, domain, rows, authenticator } = front;
-  const { store, postgres, commits, node, audit, journalStore } = front;
+  const { store, isNode, commits, node, audit, journalStore } = front;
   const { host, clusters, volumeHost, suspension, handOver } = front;
   const { data, backup: path } = settings;
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
-  const tracker = commits instanceof CommitTracker ? commits : undefined;
   const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
   return {
     data,
@@ -220,17 +214,17 @@ function openSource(
     domain,
     clusters: {
       take: (known, renew, save) =>
-        clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
+        clusters.take(known, renew, save, handOver.isPaused || commits.hasUnsavedHsmKeys),
       takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal, mayRemove }),
     tiles: front.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
-    isNode: postgres !== undefined,
+    isNode,
     isContinuous: path !== null,
     ...tables,
     lockholm: lockholmVersion(),
-    passwordChanges: () => tracker?.passwordChanges ?? 0,
+    passwordChanges: () => commits.passwordChanges,
     timeline: () => suspension.restore?.value.id ?? '',
     async listedFiles(table, row) {
       const owner = host.running.find(({ definition }) => definition.tables.includes(table));
@@ -279,18 +273,9 @@ function writerParts(
 
 /** Creates the writer of the repository, and makes commits and the images of HSMs wait for it. */
 async function createWriter(front: BackupStart, parts: WriterParts, path: string): Promise<Backup> {
-  const { live, rows, authenticator, leader, commits, clusters } = front;
+  const { live, rows, leader, commits, clusters } = front;
   const { source, bucket } = parts;
-  let writer: Backup;
-  if (commits instanceof CommitTracker) {
-    const own = new ContinuousBackup({ ...parts, path, beforeCut: commits.beforeCut });
-    commits.backup = own;
-    writer = own;
-  } else {
-    const shared = new SharedBackup({ ...parts, path, rows, leader, commits });
-    await commits.track({ rows, authenticator, save: () => shared.save(), probe: () => shared.probe() });
-    writer = shared;
-  }
+  const writer = await commits.createBackup({ ...parts, path, rows, leader });
   const isOnDataDisk = () => !bucket && !source.isNode && shareDisk(path, source.data);
   clusters.useRepository(imageRepository(writer, isOnDataDisk, () => live.current.backupOutage === 'refuse'));
   return writer;
@@ -324,13 +309,13 @@ function prepareStops(
  * Records the lone snapshots that a crash has interrupted. Among nodes, the leader does that every minute.
  */
 async function recoverLoneSnapshots(
-  { postgres, log, closing, leader }: BackupStart,
+  { isNode, log, closing, leader }: BackupStart,
   lone: LoneSnapshots,
 ): Promise<void> {
   const recover = () =>
     lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
-  if (postgres === undefined) await lone.recover();
-  else closing.defer(leader.whileLeading(() => repeat(60_000, recover)));
+  if (isNode) closing.defer(leader.whileLeading(() => repeat(60_000, recover)));
+  else await lone.recover();
 }
 
 /** Records in the data folder that the server was found behind, so that later starts are refused too. */
@@ -368,8 +353,8 @@ async function warnWithoutRepository({ settings, live, log, rows }: BackupStart)
     });
 }
 
-async function differsFromLeader({ settings, clock, postgres, rows }: BackupStart): Promise<boolean> {
-  const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+async function differsFromLeader({ settings, clock, isNode, rows }: BackupStart): Promise<boolean> {
+  const progress = isNode ? (await rows.get(progressTable, PROGRESS_ROW))?.value : undefined;
   return (
     progress !== undefined && progress.path !== settings.backup && clock.now() - progress.time < RECENT_MS
   );

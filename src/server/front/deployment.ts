@@ -10,6 +10,7 @@
 import type { HostClient } from '../../keys/hsm-host/client.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import type { RolledBackError } from '../backup/errors.ts';
+import type { Backlog } from '../backup/write/backlog.ts';
 import type { Backup } from '../backup/write/backup.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';
@@ -50,8 +51,10 @@ export interface OpenDatabase {
   /** Returns the condition that `fenceSeal` puts on the journal's batches, if any. */
   journalFence(): RowState | undefined;
   offerJournal(journal: BlockJournal): Promise<StoreAndJournal['journalOperation']>;
-  /** Wraps the store, so that it tracks what the backup lacks, and refuses a former leader or seal. */
-  guardCommits(journalled: Store): Pick<StoreAndJournal, 'commits' | 'store'>;
+  /** Returns the record of what this store has committed and the backup repository lacks. */
+  openBacklog(journalled: Store): Backlog;
+  /** Wraps the store, so that it refuses the commits of a former leader or under a former seal. */
+  fenceCommits(store: Store): Store;
 
   /** Calls `halt` if the database fails for good. */
   onFailure(halt: (error: Error) => void): void;

@@ -12,7 +12,6 @@ import type { NodeHealth } from '../operator/problems.ts';
 import type { ArchiveStore } from '../orders/archive-store.ts';
 import type { PipelineCall } from '../platform/api/call.ts';
 import type { PostgresAddress } from '../platform/database/postgres/address.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { RowSpace } from '../platform/database/row-space.ts';
 import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
 import type { Peers } from '../platform/service/platform.ts';
@@ -22,8 +21,6 @@ import type { SealChanges } from '../seal/operations/seal.ts';
 export interface Membership {
   /** A fact for the custody report and for backups. The front passes it on, and decides nothing by it. */
   readonly isNode: boolean;
-  /** For `bindBackup` only, which still chooses its writer itself. */
-  readonly postgres: PostgresStore | undefined;
   /** The address whose certificates the trust list watches, if the database is reached over a network. */
   readonly databaseAddress: PostgresAddress | undefined;
   /** Whether the database keeps deleted rows in places that the server cannot erase. */

@@ -65,7 +65,6 @@ export async function joinNodes(
   const history = await watchGate({ ...front, election, backedUp }, postgres, gap);
   return {
     isNode: true,
-    postgres,
     databaseAddress: parsePostgresUrl(url),
     hasHistory: true,
     // A former leader can no longer commit, so a new one takes over its jobs without waiting for their

@@ -6,13 +6,12 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { journalPath, nodePath } from '../../base/files/data-files.ts';
 import type { Log } from '../../base/log.ts';
-import { NodeCommits } from '../backup/nodes/node-commits.ts';
+import { SharedBacklog } from '../backup/nodes/shared-backlog.ts';
 import { refuseEarlierRows } from '../convert/earlier-rows.ts';
 import { followJournal } from '../log/check-rows.ts';
 import type { Gap } from '../log/history/gaps.ts';
 import { offerJournal } from '../log/journal-token.ts';
 import { bundlesInDatabase } from '../log/tree/bundle-store.ts';
-import { tables } from '../operator/subsystems.ts';
 import { PostgresJournalStore } from '../platform/audit/journal/postgres-store.ts';
 import { fenceCommits, Leadership } from '../platform/database/leader.ts';
 import { endedSeal, fenceSeal } from '../seal/fence.ts';
@@ -64,10 +63,8 @@ async function openPostgres(
     journalStore: new PostgresJournalStore(postgres),
     journalFence: () => endedSeal(sealGeneration),
     offerJournal: (journal) => offerJournal(journal, data, closing),
-    guardCommits(journalled) {
-      const commits = new NodeCommits(journalled, tables, () => live.current.backupOutage === 'refuse');
-      return { commits, store: fenceCommits(fenceSeal(commits.store, () => sealGeneration)) };
-    },
+    openBacklog: (journalled) => new SharedBacklog(journalled),
+    fenceCommits: (store) => fenceCommits(fenceSeal(store, () => sealGeneration)),
     onFailure: (halt) => void postgres.failed.then(halt),
     lockRotation: (seal) => lockRotation(rotating, seal, closing),
     async admit(front, wasServing) {

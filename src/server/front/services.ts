@@ -45,7 +45,7 @@ export async function startServices(
   await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   const { attachments } = await host.use(ec2Service);
-  const backup = await bindBackup({ ...base, postgres: membership.postgres, host, clusters, attachments });
+  const backup = await bindBackup({ ...base, isNode: membership.isNode, host, clusters, attachments });
   front.retention.begin(retentionRules(base, backup));
   const identity = await membership.identityForHosts();
   const outside = { backup, openHosts: () => base.openHosts(identity) };

@@ -9,12 +9,11 @@ import { HostClient } from '../../keys/hsm-host/client.ts';
 import { serverIdentity } from '../../keys/hsm-host/preshared-key.ts';
 import { replaceData } from '../backup/recover/replace-data.ts';
 import { endRestore } from '../backup/restore/finish.ts';
-import { CommitTracker } from '../backup/write/commit-tracker.ts';
+import { LocalBacklog } from '../backup/write/local-backlog.ts';
 import { refuseEarlierRows } from '../convert/earlier-rows.ts';
 import { saveRowStates } from '../log/check-rows.ts';
 import { bundlesInFolder } from '../log/tree/bundle-store.ts';
 import { prepareClients } from '../operator/accounts/first-account.ts';
-import { tables } from '../operator/subsystems.ts';
 import { restoreAuthority } from '../operator/tls/stored-authority.ts';
 import { archivesInFolder } from '../orders/archive-store.ts';
 import { openLocalStore } from '../platform/audit/journal/local/store.ts';
@@ -48,7 +47,7 @@ export function singleServer(settings: Settings, log: Log): Deployment {
   };
 }
 
-async function openFolder({ settings, live, log, closing }: StartContext): Promise<OpenDatabase> {
+async function openFolder({ settings, log, closing }: StartContext): Promise<OpenDatabase> {
   const { data } = settings;
   await replaceData(data);
   const sqlite = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
@@ -61,15 +60,8 @@ async function openFolder({ settings, live, log, closing }: StartContext): Promi
     journalStore: await openLocalStore(journalPath(data), sqlite, settings.journalSegmentSize),
     journalFence: nothing,
     offerJournal: done,
-    guardCommits(journalled) {
-      const commits = new CommitTracker(
-        journalled,
-        tables,
-        data,
-        () => live.current.backupOutage === 'refuse',
-      );
-      return { commits, store: commits.store };
-    },
+    openBacklog: (journalled) => new LocalBacklog(journalled, data),
+    fenceCommits: (store) => store,
     // The lock on the data folder keeps every other front out, so there is none to wait for, fence or follow.
     onFailure: nothing,
     lockRotation: done,
@@ -97,7 +89,6 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
   const { data } = settings;
   return {
     isNode: false,
-    postgres: undefined,
     databaseAddress: undefined,
     hasHistory: false,
     jobOwner: front.node,

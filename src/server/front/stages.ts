@@ -6,7 +6,6 @@ import type { EngineClient } from '../../keys/engine/protocol/client.ts';
 import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
-import type { NodeCommits } from '../backup/nodes/node-commits.ts';
 import type { PendingRestore } from '../backup/restore/pending-restore.ts';
 import type { Suspension } from '../backup/restore/suspension.ts';
 import type { BoundBackup } from '../backup/start.ts';
@@ -64,7 +63,7 @@ export interface StoreAndJournal {
   readonly tables: Tables;
   readonly freshRows: FreshRows;
   /** Knows which commits the backup repository lacks. */
-  readonly commits: CommitTracker | NodeCommits;
+  readonly commits: CommitTracker;
   /** This front's name in the journal. */
   readonly node: string;
   readonly leader: Leadership;

@@ -6,12 +6,13 @@
  * 2. `FreshRows` adds the new states of deciding rows to the commit's event.
  * 3. `fenceCommits`, on a node, makes background work require the leader's term.
  * 4. `fenceSeal`, on a node, requires that the node's seal has not been rotated.
- * 5. `CommitTracker`, or `NodeCommits` on a node, notes what the backup repository does not have yet.
+ * 5. `CommitTracker` notes in the store's `Backlog` what the backup repository does not have yet.
  * 6. `journalCommits` writes the events to the journal in the same transaction.
  */
 
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
+import { CommitTracker } from '../backup/write/commit-tracker.ts';
 import { HistoryFile } from '../log/history/history-file.ts';
 import { allTables, tables } from '../operator/subsystems.ts';
 import { createEncoder } from '../platform/audit/event.ts';
@@ -32,7 +33,7 @@ export async function openStoreAndJournal(
   context: StartContext,
   deployment: Deployment,
 ): Promise<{ readonly database: OpenDatabase; readonly storage: StoreAndJournal }> {
-  const { settings, log, clock, closing } = context;
+  const { settings, live, log, clock, closing } = context;
   closing.defer(await lockDataFolder(settings.data, 'front-lock', LOCK_WAIT_MS));
   const database = await deployment.open(context);
   const { node, leader, journalStore } = database;
@@ -43,7 +44,9 @@ export async function openStoreAndJournal(
     (open) => open.close(),
   );
   const journalOperation = await database.offerJournal(journal);
-  const { commits, store } = database.guardCommits(journal.journalCommits(database.store));
+  const backlog = database.openBacklog(journal.journalCommits(database.store));
+  const commits = new CommitTracker(backlog, tables, () => live.current.backupOutage === 'refuse');
+  const store = database.fenceCommits(commits.store);
   const retention = new JournalRetention();
   const audit = openAudit({
     ...identity,

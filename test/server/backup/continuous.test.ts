@@ -12,14 +12,11 @@ import { ReplacedError } from '../../../src/server/backup/errors.ts';
 import { getBackup } from '../../../src/server/backup/record.ts';
 import type { UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { IDENTITY_FILE } from '../../../src/server/backup/repository/repository.ts';
-import { CommitTracker } from '../../../src/server/backup/write/commit-tracker.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import { LoneSnapshots } from '../../../src/server/backup/write/lone-snapshots.ts';
-import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
-import type { Store } from '../../../src/server/platform/database/contract.ts';
 import type { EventParts } from '../../../src/server/platform/service/server-event.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
-import { failWith, hang, ignore, memoryServer, orWaiting, rowOf } from './in-memory.ts';
+import { failWith, hang, ignore, memoryServer, orWaiting, } from './in-memory.ts';
 
 const log = new JsonLog('error', ignore);
 const outage = new Error('the disk is gone');
@@ -131,24 +128,6 @@ test('a server that is handed over captures nothing, and writes only its last po
   await assert.rejects(writer.writePoint(), /handed over/);
   const { number, isFinal } = await writer.writeLastPoint(true);
   assert.deepEqual([number, isFinal, capture.mock.callCount()], [1, true, 0]);
-});
-
-test('in an outage no key is stored, and only a call that may have changed something waits', async (t) => {
-  const { folder } = await createVolatileFolder(t);
-  const commit = t.mock.fn();
-  const tracker = new CommitTracker(
-    { commit } as unknown as Store,
-    memoryServer().source,
-    folder,
-    () => true,
-  );
-  const waits = (readOnly: boolean) =>
-    tracker.beforeAnswer({ bound: { operation: { readOnly } } } as PipelineCall) !== undefined;
-  tracker.backup = { probe: async () => false, save: hang, wake: ignore };
-  await assert.rejects(tracker.store.commit({ put: [rowOf('key', {})] }), /cannot be backed up/);
-  assert.deepEqual([commit.mock.callCount(), waits(true), waits(false)], [0, false, true]);
-  await tracker.beforeCut()({ staleClusters: [] });
-  assert.equal(waits(false), false);
 });
 
 async function setUpLoneSnapshots(t: TestContext) {

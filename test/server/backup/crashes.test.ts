@@ -5,17 +5,13 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { getBackup } from '../../../src/server/backup/record.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
-import { CommitTracker } from '../../../src/server/backup/write/commit-tracker.ts';
 import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
-import { tables } from '../../../src/server/operator/subsystems.ts';
-import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import type { CloudHsm } from '../../../src/server/services/cloudhsm/cloudhsm.ts';
 import type { ClusterImage } from '../../../src/server/services/cloudhsm/index.ts';
 import { ClusterImages } from '../../../src/server/services/cloudhsm/operator/cluster-images.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
-import { row } from '../platform/database/fixtures.ts';
 import { setUp } from './fixture.ts';
 
 const survives = (work: Promise<void>) =>
@@ -59,25 +55,6 @@ test('a change that was pruned from the change feed is still backed up', async (
   await Promise.all(Array.from({ length: 1000 }, () => store.commit({})));
   await (await open()).save(false);
   await check();
-});
-
-test('key material that missed the repository stays unusable until a point has it, even after a restart', async (t) => {
-  const { store, source } = await setUp(t);
-  const backup = { probe: async () => true, save: async () => false, wake: () => undefined };
-  const start = () => Object.assign(new CommitTracker(store, tables, source.data, () => true), { backup });
-  const use = async (tracker: CommitTracker, materialId: string) =>
-    tracker.beforeAnswer({
-      bound: { operation: { readOnly: true } },
-      record: { uses: [{ keyArn: 'arn:aws:kms:r:a:key/k', materialId }] },
-    } as unknown as PipelineCall);
-  const first = start();
-  await first.store.commit({ put: [row('a/r/k/new', 1, '{}', 'material')] });
-  for (const tracker of [first, start()]) {
-    await use(tracker, 'old');
-    await assert.rejects(use(tracker, 'new'), /cannot be backed up/);
-    await tracker.beforeCut()({ staleClusters: [] });
-    await use(tracker, 'new');
-  }
 });
 
 test('if an HSM or its host dies just after a key was created, the old image does not count as current', async (t) => {

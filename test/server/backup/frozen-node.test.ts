@@ -1,7 +1,9 @@
 /** A node that has slept through a hand-over. Two caches of one store stand for two nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NodeCommits } from '../../../src/server/backup/nodes/node-commits.ts';
+import { SharedBacklog } from '../../../src/server/backup/nodes/shared-backlog.ts';
+import type { BackupWriterParts } from '../../../src/server/backup/write/backlog.ts';
+import { CommitTracker } from '../../../src/server/backup/write/commit-tracker.ts';
 import { HAND_OVER_ROW, handOverTable } from '../../../src/server/backup/nodes/records.ts';
 import { HandOver } from '../../../src/server/backup/stop/hand-over.ts';
 import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
@@ -15,10 +17,10 @@ test('a frozen node does not acknowledge an upload that it commits after the las
   const { store, destroy } = await temporaryStore();
   t.after(destroy);
   const tables = { tableNamed: () => ({ backup: 'async' }) } as unknown as Tables;
-  const commits = new NodeCommits(store, tables, () => true);
+  const commits = new CommitTracker(new SharedBacklog(store), tables, () => true);
   const rows = await openRows(commits.store, authenticator);
   const leader = await openRows(store, authenticator);
-  await commits.track({ rows, authenticator, save: assert.fail, probe: assert.fail });
+  await commits.createBackup({ rows } as BackupWriterParts);
   const handOver = await HandOver.open(rows);
   const change = untypedTable('object').insert('late', {});
   const call = {

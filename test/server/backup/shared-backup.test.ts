@@ -6,7 +6,6 @@ import { after, beforeEach, type TestContext, test } from 'node:test';
 import { CallProcess } from '../../../src/base/processes/call-process.ts';
 import type { Term } from '../../../src/base/scheduling/term.ts';
 import { LeaderBackup, type SharedBackupParts } from '../../../src/server/backup/nodes/leader-backup.ts';
-import { NodeCommits } from '../../../src/server/backup/nodes/node-commits.ts';
 import {
   PROGRESS_ROW,
   PRUNE_ROW,
@@ -18,10 +17,8 @@ import { backupTable } from '../../../src/server/backup/record.ts';
 import { storeHold } from '../../../src/server/backup/recover/stored-hold.ts';
 import { bindBackup } from '../../../src/server/backup/start.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
-import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import { untypedTable } from '../../../src/server/platform/database/table.ts';
 import { withFaults } from '../../support/faults.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
@@ -168,30 +165,7 @@ test('an idle leader publishes once, and does not prune for a request that was a
   assert.deepEqual([prune.mock.callCount(), commit.mock.callCount()], [0, 1]);
 });
 
-test('a new key is refused in an outage, and is not acknowledged until it is saved', async () => {
-  const commits = new NodeCommits(store, tables as never, () => true);
-  const rows = await openRows(commits.store, authenticator);
-  const keys = untypedTable('key');
-  const change = keys.insert('new', {});
-  const answer = async () =>
-    commits.beforeAnswer({ change, record: { uses: [] } } as unknown as PipelineCall);
-  // Without a repository there is nothing to wait for.
-  await rows.commit(keys.insert('earlier', {}));
-  assert.ok(await commits.store.get(keys.name, 'earlier'));
-  await answer();
-
-  let isUp = false;
-  await commits.track({ rows, authenticator, save: async () => isUp, probe: async () => isUp });
-  await assert.rejects(rows.commit(change), /New key material is refused/);
-  isUp = true;
-  await rows.commit(change);
-  isUp = false;
-  await assert.rejects(answer(), /New key material is refused/);
-  isUp = true;
-  await answer();
-});
-
-/** Binds the backup of a single server, unless `front` has `postgres`. */
+/** Binds the backup of a single server, unless `front` has `isNode`. */
 function bind(t: TestContext, data: string, backup: string | null, front: object = {}) {
   const closing = new AsyncDisposableStack();
   t.after(() => closing.disposeAsync());
@@ -219,7 +193,7 @@ test('a server refuses a repository in its data folder, and a held server does n
 });
 
 test('no content is removed while another node writes a lone snapshot', async (t) => {
-  const { mayRemove } = await bind(t, await temporaryFolder(t), null, { postgres: {} });
+  const { mayRemove } = await bind(t, await temporaryFolder(t), null, { isNode: true });
   await asLeader(backupTable.name, 'lone', { status: 'Running' });
   assert.equal(await mayRemove(), false);
   await asLeader(backupTable.name, 'lone', { status: 'Complete' });

@@ -6,18 +6,14 @@ import { messageOf } from '../../../base/errors.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import type { Term } from '../../../base/scheduling/term.ts';
 import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
-import type { Leader } from '../../platform/database/leader.ts';
-import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import type { ContinuousParts } from '../write/continuous.ts';
+import type { BackupWriterParts } from '../write/backlog.ts';
 import { ContinuousBackup } from '../write/continuous.ts';
-import type { NodeCommits } from './node-commits.ts';
 import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } from './records.ts';
 
-export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'term'> {
-  readonly rows: FrontRows;
-  readonly leader: Leader;
-  readonly commits: NodeCommits;
+export interface SharedBackupParts extends BackupWriterParts {
+  /** Returns the ids of the rows that list unsaved keys. All of them have been committed. */
+  readonly unsavedKeyRows: () => readonly string[];
 }
 
 /** How often the leader polls for commits, and how often a waiting node polls for progress. */
@@ -32,7 +28,7 @@ export class LeaderBackup {
   readonly #running: Promise<void>;
   /** The position that this node has caught up with. Any later cut includes it. */
   #seen = '0';
-  #saved: { readonly position: string; readonly keys: NodeCommits['unsavedRows'] } | undefined;
+  #saved: { readonly position: string; readonly keys: readonly string[] } | undefined;
   #hasGivenUp = false;
   #isBehind = false;
   #saving: Promise<void> | undefined;
@@ -50,7 +46,7 @@ export class LeaderBackup {
       ...parts,
       term,
       beforeCut: () => {
-        const saved = { position: this.#seen, keys: parts.commits.unsavedRows };
+        const saved = { position: this.#seen, keys: parts.unsavedKeyRows() };
         return () => {
           [this.#saved, this.#hasGivenUp] = [saved, false];
           return this.#publish();
@@ -132,7 +128,7 @@ export class LeaderBackup {
       const { problem: _, ...before } = known?.state ?? state;
       const positions = [saved?.position, known?.position].map((each) => BigInt(each ?? 0));
       const keys = saved?.keys.length
-        ? await rows.getTogether(saved.keys.map(({ id }) => [unsavedKeyTable, id] as const))
+        ? await rows.getTogether(saved.keys.map((id) => [unsavedKeyTable, id] as const))
         : [];
       const progress = progressTable.upsert(PROGRESS_ROW, stored, {
         ...own,

@@ -65,6 +65,8 @@ export interface Backup {
   wake(): void;
   /** Returns whether all commits to `sync` tables so far have become durable in the repository. */
   save(): Promise<boolean>;
+  /** Returns whether the repository accepts writes. */
+  probe(): Promise<boolean>;
   /** See `BackupView.isCompared`. */
   isCompared(): Promise<boolean>;
   /** See `BackupView.mayRemove`. */

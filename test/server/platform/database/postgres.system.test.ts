@@ -8,6 +8,8 @@ import { DatabaseSpace } from '../../../../src/server/platform/database/postgres
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
+import { SharedBacklog } from '../../../../src/server/backup/nodes/shared-backlog.ts';
+import { backlogSuite } from '../../backup/backlog-suite.ts';
 import { conditionsSuite } from './conditions-suite.ts';
 import type { OpenStore } from './fixtures.ts';
 import { ledgerSuite } from './ledger-suite.ts';
@@ -21,6 +23,7 @@ const url = await postgres.createDatabase();
 storeSuite('store on PostgreSQL', open);
 conditionsSuite('store on PostgreSQL', open);
 ledgerSuite('store on PostgreSQL', open);
+backlogSuite('backup of PostgreSQL', open, (store) => new SharedBacklog(store));
 
 test('a role that may run programs measures the disk of the database', async (t) => {
   const { destroy } = await open();

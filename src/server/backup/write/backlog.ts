@@ -1,0 +1,47 @@
+/**
+ * The backlog of a store: what it has committed, and the repository does not have yet.
+ *
+ * `CommitTracker` decides which calls wait and which are refused. This interface has the part that depends on
+ * the store. One server sees every commit to SQLite, and writes the repository itself (local-backlog.ts).
+ * Nodes learn of commits from PostgreSQL, and only their leader writes (../nodes/shared-backlog.ts). Each
+ * implementation MUST pass the acceptance suite in test/server/backup/backlog-suite.ts.
+ */
+
+import type { CommitResult, RowRef, Store, StoreChange } from '../../platform/database/contract.ts';
+import type { Leader } from '../../platform/database/leader.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import { keyTable, materialTable } from '../../services/kms/index.ts';
+import type { Backup } from './backup.ts';
+import type { ContinuousParts } from './continuous.ts';
+
+export const isKeyRow = ({ table }: RowRef): boolean =>
+  table === keyTable.name || table === materialTable.name;
+
+/** A new row of a key or of key material. */
+export interface NewKey {
+  readonly id: string;
+  /** Whether the key is saved only with a new image of its HSM cluster. */
+  readonly isInHsm: boolean;
+}
+
+export interface BackupWriterParts extends Omit<ContinuousParts, 'beforeCut' | 'term'> {
+  readonly rows: FrontRows;
+  readonly leader: Leader;
+}
+
+export interface Backlog {
+  /** A view of the store. If a read returns a key that is not saved, `keys` MUST have it by then. */
+  readonly store: Store;
+  /** The row ids of the new keys that the repository lacks. They MUST survive a restart. */
+  readonly keys: Pick<ReadonlySet<string>, 'has' | 'size'>;
+  /** Whether one of `keys` waits for an image of an HSM cluster on this machine. */
+  readonly hasLocalHsmKeys: boolean;
+  /** It MUST be false unless the repository is known to have every commit to a `sync` table. */
+  readonly isEmpty: boolean;
+  /** Commits a change to `sync` tables. No reader may find `newKeys` in the store before they are in `keys`. */
+  commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult>;
+  /** Reads what other processes have committed. Returns undefined if there can be none. */
+  catchUp(): Promise<void> | undefined;
+  /** Creates the backup that empties this backlog. It has yet to be started. */
+  createBackup(parts: BackupWriterParts): Promise<Backup>;
+}
