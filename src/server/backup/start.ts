@@ -132,8 +132,9 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
   if (path !== null && !bucket) requireOutside(data, path);
   const stopping = new AbortController();
   const source = openSource(front, stopping.signal, mayRemove);
-  const lone = closing.adopt(new LoneSnapshots(source, events, log, isNode ? front.node : undefined), (open) =>
-    open.stop(),
+  const lone = closing.adopt(
+    new LoneSnapshots(source, events, log, isNode ? front.node : undefined),
+    (open) => open.stop(),
   );
   const standing: Standing = { isStarted: false };
   const parts = writerParts(front, source, bucket, standing);

@@ -15,12 +15,13 @@ import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
 import type { Store } from '../../../src/server/platform/database/contract.ts';
 import { Leadership } from '../../../src/server/platform/database/leader.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
+import type { RowAuthenticator } from '../../../src/server/platform/database/rows-contract.ts';
 import { type Table, untypedTable } from '../../../src/server/platform/database/table.ts';
-import { until } from './site.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import type { OpenStore } from '../platform/database/fixtures.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 import { ignore, memoryServer } from './in-memory.ts';
+import { until } from './site.ts';
 
 const materials = { ...untypedTable('material'), backup: 'sync' } as const;
 const grants = { ...untypedTable('grant'), backup: 'sync' } as const;
@@ -28,6 +29,12 @@ const allTables = [materials, grants, ...backupSubsystem.tables] as readonly Tab
 const tables = {
   allTables,
   tableNamed: (name: string) => allTables.find((table) => table.name === name) ?? untypedTable(name),
+};
+const hmac = new HmacAuthenticator();
+/** A point needs a MAC of 33 bytes, as an engine makes it. */
+const authenticator: RowAuthenticator = {
+  authenticate: async (rows) => (await hmac.authenticate(rows)).map((mac) => Buffer.of(1, ...mac)),
+  verify: (rows) => hmac.verify(rows.map((row) => ({ ...row, mac: row.mac.subarray(1) }))),
 };
 const log = new JsonLog('error', ignore);
 const REFUSED = /New key material is refused/;
@@ -43,7 +50,6 @@ export function backlogSuite(
     const { store } = closing.adopt(await open(), ({ destroy }) => destroy());
     const data = await temporaryFolder(t);
     const { unguarded, files, source, parts } = memoryServer();
-    const authenticator = new HmacAuthenticator();
     /** `failing` names the calls to the repository that fail. */
     const state = { failing: [] as string[], refusesInOutage: true };
     t.mock.method(CallProcess.prototype, 'call', async (call: keyof UnguardedAccess, args: unknown[]) => {
@@ -90,7 +96,9 @@ export function backlogSuite(
       };
     }
     const isInRepository = (id: string) =>
-      [...files].some(([file, bytes]) => /^(?:points|snapshots)\//.test(file) && bytes.includes(`a/r/k/${id}`));
+      [...files].some(
+        ([file, bytes]) => /^(?:points|snapshots)\//.test(file) && bytes.includes(`a/r/k/${id}`),
+      );
     return { ...(await startFront()), startFront, store, state, isInRepository };
   }
 

@@ -16,7 +16,7 @@ import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts
 import { LoneSnapshots } from '../../../src/server/backup/write/lone-snapshots.ts';
 import type { EventParts } from '../../../src/server/platform/service/server-event.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
-import { failWith, hang, ignore, memoryServer, orWaiting, } from './in-memory.ts';
+import { failWith, hang, ignore, memoryServer, orWaiting } from './in-memory.ts';
 
 const log = new JsonLog('error', ignore);
 const outage = new Error('the disk is gone');

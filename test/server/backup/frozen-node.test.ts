@@ -1,11 +1,11 @@
 /** A node that has slept through a hand-over. Two caches of one store stand for two nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { HAND_OVER_ROW, handOverTable } from '../../../src/server/backup/nodes/records.ts';
 import { SharedBacklog } from '../../../src/server/backup/nodes/shared-backlog.ts';
+import { HandOver } from '../../../src/server/backup/stop/hand-over.ts';
 import type { BackupWriterParts } from '../../../src/server/backup/write/backlog.ts';
 import { CommitTracker } from '../../../src/server/backup/write/commit-tracker.ts';
-import { HAND_OVER_ROW, handOverTable } from '../../../src/server/backup/nodes/records.ts';
-import { HandOver } from '../../../src/server/backup/stop/hand-over.ts';
 import type { PipelineCall } from '../../../src/server/platform/api/call.ts';
 import { commonFaults } from '../../../src/server/platform/api/errors.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';

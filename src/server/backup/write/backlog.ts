@@ -38,7 +38,7 @@ export interface Backlog {
   readonly hasLocalHsmKeys: boolean;
   /** It MUST be false unless the repository is known to have every commit to a `sync` table. */
   readonly isEmpty: boolean;
-  /** Commits a change to `sync` tables. No reader may find `newKeys` in the store before they are in `keys`. */
+  /** Commits a change to `sync` tables. No reader may find `newKeys` before they are in `keys`. */
   commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult>;
   /** Reads what other processes have committed. Returns undefined if there can be none. */
   catchUp(): Promise<void> | undefined;

@@ -33,7 +33,11 @@ export class LocalBacklog implements Backlog {
     const stored: [string, boolean][] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : [];
     for (const [id, isInHsm] of stored) this.keys.set(id, { commit: this.#commits, isInHsm });
     this.#storeKeys = coalesceRuns(() =>
-      replaceFileDurably(path, JSON.stringify([...this.keys].map(([id, { isInHsm }]) => [id, isInHsm])), 0o600),
+      replaceFileDurably(
+        path,
+        JSON.stringify([...this.keys].map(([id, { isInHsm }]) => [id, isInHsm])),
+        0o600,
+      ),
     );
   }
 
