@@ -9,6 +9,7 @@ const benchmarks: NamedPrograms = {
   ceilings: { file: 'bench/ceilings.ts', about: 'the commit lock and the leader', needsBuild: true },
   nodes: { file: 'bench/nodes.ts', about: 'the CPU time of calls on SQLite and on nodes', needsBuild: true },
   order: { file: 'bench/order.ts', about: 'a legal order over much data' },
+  organization: { file: 'bench/aws-organization.ts', about: 'reading 50 AWS accounts', needsBuild: true },
   start: { file: 'bench/start.ts', about: 'a start after a stop and after a kill', needsBuild: true },
   verify: { file: 'bench/verify.ts', about: 'verifying a long audit log' },
 };

@@ -149,8 +149,11 @@ function emptyAnswer(call: CallName): object {
   return Object.fromEntries(Object.keys(keep).map((name) => [name, []]));
 }
 
-export const answerAsDemo = async ({ call, input }: AwsRequest): Promise<object> =>
-  answersTo(input)[call] ?? emptyAnswer(call);
+export async function answerAsDemo({ call, input }: AwsRequest): Promise<object> {
+  if ('KeyId' in input && String(input.KeyId).includes(PARTNER))
+    throw Object.assign(new Error('The key belongs to the partner.'), { name: 'AccessDeniedException' });
+  return answersTo(input)[call] ?? emptyAnswer(call);
+}
 
 export const demoRecording = (): Recording =>
   new Recording(

@@ -94,7 +94,6 @@ test('if a list cannot be read, "Yes, for now" becomes "Not known"', async () =>
       [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'unencrypted' })],
       [4, 4],
     );
-    assert.equal(runAwsCheck(report, { finding: 'imported' }), 0);
   }
 });
 
@@ -168,12 +167,14 @@ test('one sign is enough to report the cheap way, and a key without any is repor
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
 });
 
-test('a backup is not a sign of the cheap way if its cluster runs, it is deleted, or it is much older', async () => {
+test('a backup is not a sign of the cheap way if its cluster runs, it is deleted, or its date is far off', async () => {
   const backup = { BackupId: 'b', CreateTimestamp: '2026-11-03T11:05:00Z' };
   for (const each of [
     { ...backup, SourceCluster: 'running', SourceRegion: 'eu-west-1' },
     { ...backup, ClusterId: 'gone', BackupState: 'DELETED' },
     { ...backup, ClusterId: 'gone', CreateTimestamp: '2020-01-01T00:00:00Z' },
+    { ...backup, ClusterId: 'gone', CreateTimestamp: '2031-11-03T00:00:00Z' },
+    { BackupId: 'b', ClusterId: 'gone' },
   ]) {
     const report = await reportWith({
       'cloudtrail:LookupEvents': { Events: [] },
@@ -313,7 +314,7 @@ test('all pages are read, and a failed or endless list keeps what arrived', asyn
       resources.filter(({ kind }) => kind === 'SNS topic').map(({ name }) => name),
       names,
     );
-    assert.equal(gaps.find(({ topic }) => topic === 'data')?.reason, reason);
+    assert.equal(gaps.find(({ topics }) => topics.includes('data'))?.reason, reason);
   }
 });
 

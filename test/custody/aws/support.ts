@@ -80,7 +80,7 @@ export async function refuseEachCall(text: string): Promise<number> {
     );
     const after = await reportOf(Recording.parse(JSON.stringify({ ...file, calls })));
     assert.ok(
-      after.gaps.some(({ reason }) => reason === `${refused.call} failed with Refused`),
+      after.gaps.some(({ reason }) => reason.startsWith(`${refused.call} failed with Refused`)),
       refused.call,
     );
     assertNoBetter(before, after, refused.call);

@@ -5,7 +5,7 @@ import { type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 
 const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
-const LIVE = ['profile', 'role', 'region'];
+const LIVE = ['profile', 'role', 'organization', 'region'];
 
 export const addAwsOptions = optionGroup((command) =>
   command
@@ -14,6 +14,12 @@ export const addAwsOptions = optionGroup((command) =>
       '--role <arn>',
       'examine the account of this role, assumed with the profile; may be repeated',
       repeat,
+    )
+    .addOption(
+      new Option(
+        '--organization <role>',
+        "examine all accounts of the profile's AWS Organization, through the role of this name in each",
+      ).conflicts('role'),
     )
     .option('--region <name>', 'examine only this Region, not all enabled ones; may be repeated', repeat)
     .option('--html <file>', 'write the report as a self-contained HTML page', parsePath)
@@ -46,4 +52,4 @@ export const addAwsOptions = optionGroup((command) =>
 export type AwsOptions = OptionsOf<typeof addAwsOptions>;
 
 /** The options that choose the accounts and Regions to read. */
-export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'region'>;
+export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'organization' | 'region'>;

@@ -17,8 +17,11 @@ type Output<Name extends CallName> = Awaited<
 >['output'];
 export type CallResult<Name extends CallName> = Kept<(typeof calls)[Name]['keep']>;
 
-/** The part of the report that is incomplete if a call fails. */
-export type Topic = 'keys' | 'hsms' | 'data' | 'access';
+/**
+ * The part of the report that is incomplete if a call fails. No check depends on `names` alone: if an answer
+ * needs a missing name, that is recorded where it is needed.
+ */
+export type Topic = 'keys' | 'expiry' | 'hsms' | 'backups' | 'data' | 'access' | 'names';
 
 interface CallRow<Name extends CallName> {
   readonly topic: Topic;
@@ -47,7 +50,12 @@ const rdsStorage = { StorageEncryptionType: text, KmsKeyId: text } as const;
 const rdsAttributes = [{ AttributeName: text, AttributeValues: [text] }] as const;
 
 export const calls = {
-  'ec2:DescribeRegions': { topic: 'keys', keep: { Regions: [{ RegionName: text }] } },
+  'organizations:ListAccounts': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Accounts: [{ Id: text, State: text }] },
+  },
+  'ec2:DescribeRegions': { topic: 'names', keep: { Regions: [{ RegionName: text }] } },
   'iam:ListRoles': {
     topic: 'access',
     pages: byMarker,
@@ -56,7 +64,7 @@ export const calls = {
 
   'kms:ListKeys': { topic: 'keys', pages: byNextMarker, keep: { Keys: [{ KeyArn: text }] } },
   'kms:ListAliases': {
-    topic: 'keys',
+    topic: 'names',
     pages: byNextMarker,
     keep: { Aliases: [{ AliasName: text, TargetKeyId: text }] },
   },
@@ -76,9 +84,9 @@ export const calls = {
       },
     },
   },
-  'kms:ListKeyRotations': { topic: 'keys', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
+  'kms:ListKeyRotations': { topic: 'expiry', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
   'kms:DescribeCustomKeyStores': {
-    topic: 'hsms',
+    topic: 'names',
     pages: byNextMarker,
     keep: {
       CustomKeyStores: [
@@ -104,7 +112,7 @@ export const calls = {
     keep: { Clusters: [{ ClusterId: text, State: text, Hsms: [{ HsmId: text }] }] },
   },
   'cloudhsm:DescribeBackups': {
-    topic: 'hsms',
+    topic: 'backups',
     pages: byToken,
     keep: {
       Backups: [

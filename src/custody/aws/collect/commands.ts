@@ -17,6 +17,7 @@ import * as kinesis from '@aws-sdk/client-kinesis';
 import * as kms from '@aws-sdk/client-kms';
 import * as lambda from '@aws-sdk/client-lambda';
 import * as es from '@aws-sdk/client-opensearch';
+import * as organizations from '@aws-sdk/client-organizations';
 import * as rds from '@aws-sdk/client-rds';
 import * as redshift from '@aws-sdk/client-redshift';
 import * as s3 from '@aws-sdk/client-s3';
@@ -41,6 +42,7 @@ export const clients = {
   kms: kms.KMSClient,
   lambda: lambda.LambdaClient,
   logs: logs.CloudWatchLogsClient,
+  organizations: organizations.OrganizationsClient,
   rds: rds.RDSClient,
   redshift: redshift.RedshiftClient,
   s3: s3.S3Client,
@@ -88,6 +90,7 @@ export const commands = {
   'lambda:ListFunctions': lambda.ListFunctionsCommand,
   'lambda:GetPolicy': lambda.GetPolicyCommand,
   'logs:DescribeLogGroups': logs.DescribeLogGroupsCommand,
+  'organizations:ListAccounts': organizations.ListAccountsCommand,
   'rds:DescribeDBInstances': rds.DescribeDBInstancesCommand,
   'rds:DescribeDBClusters': rds.DescribeDBClustersCommand,
   'rds:DescribeDBSnapshots': rds.DescribeDBSnapshotsCommand,

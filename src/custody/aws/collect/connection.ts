@@ -9,7 +9,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { clients, commands } from './commands.ts';
-import { type AwsAccount, type AwsRequest, errorName, type SendToAws } from './recording.ts';
+import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
 export interface SignIn {
   /** If it is undefined, the SDK's standard chain finds the credentials. */
@@ -22,6 +22,7 @@ export interface SignIn {
 export interface AwsConnection {
   readonly account: AwsAccount;
   readonly send: SendToAws;
+  /** Closes the sockets. A later call opens new ones. */
   close(): void;
 }
 
@@ -151,6 +152,7 @@ function openClients(
     send,
     close() {
       for (const { client } of open.values()) client.destroy();
+      open.clear();
     },
   };
 }
@@ -165,7 +167,7 @@ function explain(error: unknown, { profile, role }: SignIn, region: string): str
     return /^Could not (?:load|resolve) credentials/.test(message)
       ? `No AWS credentials${whose} were found: ${whose ? "check the profile's name and settings" : 'name a profile with --profile, or see a made-up account with --demo'}.`
       : `The AWS credentials${whose} cannot be loaded: ${message}`;
-  if (/^E[A-Z_]+$|^TimeoutError$/.test(name))
+  if (isNetworkError(name))
     return `AWS cannot be reached in the Region ${region} (${name}): check the Region's name, the network and AWS_ENDPOINT_URL.`;
   if (name === 'InvalidClientTokenId' || name === 'SignatureDoesNotMatch')
     return `AWS refuses the credentials${whose} in ${region}: check that they are current, and that this Region is enabled.`;

@@ -1,6 +1,7 @@
 /** Examines the KMS keys of a Region. */
 import type { CallResult } from './calls.ts';
 import { type Opening, policyOpenings, toAccounts } from './outsiders.ts';
+import { PROBE } from './recording.ts';
 import type { Scope } from './scope.ts';
 
 /** The kinds of protection, from the worst to the best. */
@@ -42,7 +43,9 @@ export interface AwsKey {
   readonly risk: KeyRisk | undefined;
   /** The ARNs of the other keys with the same key material. */
   readonly replicas: readonly string[];
-  readonly access: Access;
+  /** It is undefined if the key is deleted, or belongs to an account outside the report. */
+  readonly access: Access | undefined;
+  readonly isDeleted?: true;
 }
 
 type Metadata = NonNullable<CallResult<'kms:DescribeKey'>['KeyMetadata']>;
@@ -77,11 +80,21 @@ const KEY_USE = [
   'DeriveSharedSecret',
 ].map((action) => `kms:${action}`);
 
+/** Whether an ARN is that of an alias of AWS, such as `alias/aws/ebs`. Its first use creates its key. */
+export const isAliasOfAws = (arn: string): boolean => /^arn:(?:[^:]*:){4}alias\/aws\//.test(arn);
+
+/** Returns the ARN of a key or alias. A short name is one in the resource's own account and Region. */
+export function qualifyKey(name: string, resource: { arn: string; account: string; region: string }): string {
+  if (name.startsWith('arn:')) return name;
+  const { arn, account, region } = resource;
+  return `arn:${arn.split(':')[1]}:kms:${region}:${account}:${name.startsWith('alias/') ? name : `key/${name}`}`;
+}
+
 export const keyIdOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
 
 /** Describes keys by their ARN only, because DescribeKey on an unused alias of AWS would create a key. */
 export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
-  const { Keys = [] } = (await scope.call('kms:ListKeys', { Limit: 1000 })) ?? {};
+  const { Keys = [] } = (await scope.call(PROBE.call, PROBE.input)) ?? {};
   if (Keys.length === 0) return [];
   const { Aliases = [] } = (await scope.call('kms:ListAliases', { Limit: 100 })) ?? {};
   const aliases = Map.groupBy(Aliases, ({ TargetKeyId }) => TargetKeyId);
@@ -92,17 +105,18 @@ export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
   return Promise.all(arns.map((arn) => examineKey(scope.about(arn), arn, names(arn))));
 }
 
-async function examineKey(scope: Scope, arn: string, aliases: readonly string[]): Promise<AwsKey> {
+/** Describes a key of the scope's account. A key that KMS does not find is deleted, which is not a gap. */
+export async function examineKey(scope: Scope, arn: string, aliases: readonly string[]): Promise<AwsKey> {
+  const place = { arn, account: scope.account.id, region: scope.region, aliases };
+  if ((await scope.tryCall('kms:DescribeKey', { KeyId: arn })).error === 'NotFoundException') {
+    const risk = { what: 'does not exist any more, so the data under it is lost', on: undefined };
+    return { ...place, ...undescribed, risk, isDeleted: true };
+  }
   const { KeyMetadata: key = {} } = (await scope.call('kms:DescribeKey', { KeyId: arn })) ?? {};
-  const protection = protectionOf(key);
-  if (scope.isComplete && (protection === 'unknown' || !risks.has(key.KeyState)))
-    scope.addGap('keys', "A key's origin, manager or state is missing or new");
+  const protection = readProtection(scope, key);
   const { PrimaryKey = {}, ReplicaKeys = [] } = key.MultiRegionConfiguration ?? {};
   return {
-    arn,
-    account: scope.account.id,
-    region: scope.region,
-    aliases,
+    ...place,
     protection,
     created: key.CreationDate,
     store: key.CustomKeyStoreId && (await describeStore(scope, key.CustomKeyStoreId)),
@@ -110,6 +124,39 @@ async function examineKey(scope: Scope, arn: string, aliases: readonly string[])
     replicas: [PrimaryKey, ...ReplicaKeys].flatMap(({ Arn = arn }) => (Arn === arn ? [] : Arn)),
     access: await examineAccess(scope.about(arn), arn),
   };
+}
+
+const undescribed = {
+  protection: 'unknown',
+  created: undefined,
+  store: undefined,
+  risk: undefined,
+  replicas: [],
+  access: undefined,
+} as const;
+
+/**
+ * Describes a key of an account outside the report. Its policy may allow DescribeKey to other accounts, but
+ * KMS shows them neither that policy nor earlier key material. An error does not prove that it is deleted.
+ */
+export async function examineForeignKey(scope: Scope, arn: string, account: string): Promise<AwsKey> {
+  const { output: { KeyMetadata: key = {} } = {}, error } = await scope.tryCall('kms:DescribeKey', {
+    KeyId: arn,
+  });
+  if (error)
+    scope.addGap(
+      'keys',
+      `kms:DescribeKey failed with ${error} for a key of another account: ask its owner to allow that, or add the account with --role`,
+    );
+  const described = { protection: readProtection(scope, key), created: key.CreationDate, risk: riskOf(key) };
+  return { ...undescribed, ...described, arn, account, region: scope.region, aliases: [] };
+}
+
+function readProtection(scope: Scope, key: Metadata): Protection {
+  const protection = protectionOf(key);
+  if (scope.isComplete && (protection === 'unknown' || !risks.has(key.KeyState)))
+    scope.addGap('keys', "A key's origin, manager or state is missing or new");
+  return protection;
 }
 
 function protectionOf({ KeyManager, Origin }: Metadata): Protection {
@@ -130,14 +177,20 @@ async function describeStore(scope: Scope, id: string): Promise<string> {
 }
 
 async function findRisk(scope: Scope, arn: string, key: Metadata): Promise<KeyRisk | undefined> {
-  const risk = risks.get(key.KeyState);
-  if (risk) return { what: risk, on: key.DeletionDate?.slice(0, 10) };
   // A key is unusable once any of its materials expires, and DescribeKey shows only the current one.
   const hasSeveral = key.Origin === 'EXTERNAL' && key.KeySpec === 'SYMMETRIC_DEFAULT';
-  const materials = hasSeveral
-    ? await scope.call('kms:ListKeyRotations', { KeyId: arn, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' })
-    : undefined;
-  const [first] = [key, ...(materials?.Rotations ?? [])].flatMap(({ ValidTo }) => ValidTo ?? []).sort();
+  if (!hasSeveral || risks.get(key.KeyState)) return riskOf(key);
+  const materials = await scope.call('kms:ListKeyRotations', {
+    KeyId: arn,
+    IncludeKeyMaterial: 'ALL_KEY_MATERIAL',
+  });
+  return riskOf(key, materials?.Rotations);
+}
+
+function riskOf(key: Metadata, materials: readonly { ValidTo?: string }[] = []): KeyRisk | undefined {
+  const risk = risks.get(key.KeyState);
+  if (risk) return { what: risk, on: key.DeletionDate?.slice(0, 10) };
+  const [first] = [key, ...materials].flatMap(({ ValidTo }) => ValidTo ?? []).sort();
   return first === undefined ? undefined : { what: 'expires', on: first.slice(0, 10) };
 }
 

@@ -8,6 +8,7 @@
  * kind.ts runs the rows. A setting that a row does not recognise is reported as not known.
  */
 import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type Named } from './kind.ts';
+import { isUnderKeyOfAws } from './named-keys.ts';
 import { bySharing, type Opening, policyOpenings } from './outsiders.ts';
 import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
@@ -45,7 +46,9 @@ export const regionalKinds: readonly ExamineKind[] = [
     name: (snapshot) => snapshot.SnapshotId,
     arn: (name, { account, region }) => `arn:${account.partition}:ec2:${region}::snapshot/${name}`,
     key: (snapshot) => keyIf(snapshot.Encrypted, snapshot.KmsKeyId),
-    async openings(_, { name, scope }) {
+    async openings({ KmsKeyId }, snapshot) {
+      if (await isUnderKeyOfAws(KmsKeyId, snapshot)) return [];
+      const { name, scope } = snapshot;
       const answer = await scope.call('ec2:DescribeSnapshotAttribute', {
         SnapshotId: name,
         Attribute: 'createVolumePermission',

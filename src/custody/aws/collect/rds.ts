@@ -1,5 +1,15 @@
 /** The kinds of resource of RDS and Aurora. */
-import { arnOf, byType, defineKind, type ExamineKind, type KeySetting, keyIf, keyOr } from './kind.ts';
+import {
+  arnOf,
+  byType,
+  defineKind,
+  type ExamineKind,
+  type KeySetting,
+  keyIf,
+  keyOr,
+  type Named,
+} from './kind.ts';
+import { isUnderKeyOfAws } from './named-keys.ts';
 import { bySharing, type Opening } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
@@ -20,6 +30,9 @@ const rdsKey = ({
   type === undefined
     ? keyIf(StorageEncrypted ?? Encrypted, KmsKeyId)
     : byType(type, { none: 'none', 'sse-rds': 'aws-owned', 'sse-kms': keyOr(KmsKeyId, 'unknown') });
+
+const canBeShared = async (item: RdsStorage & { SnapshotType?: string }, snapshot: Named): Promise<boolean> =>
+  item.SnapshotType !== 'automated' && !(await isUnderKeyOfAws(item.KmsKeyId, snapshot));
 
 function byRestoring(
   scope: Scope,
@@ -53,9 +66,9 @@ export const rdsKinds: readonly ExamineKind[] = [
     name: (snapshot) => snapshot.DBSnapshotIdentifier,
     arn: arnOf('rds', 'snapshot:'),
     key: rdsKey,
-    async openings({ SnapshotType }, { name, scope }) {
-      // An automated snapshot cannot be shared.
-      if (SnapshotType === 'automated') return [];
+    async openings(item, snapshot) {
+      if (!(await canBeShared(item, snapshot))) return [];
+      const { name, scope } = snapshot;
       const answer = await scope.call('rds:DescribeDBSnapshotAttributes', { DBSnapshotIdentifier: name });
       return byRestoring(scope, answer?.DBSnapshotAttributesResult?.DBSnapshotAttributes);
     },
@@ -66,8 +79,9 @@ export const rdsKinds: readonly ExamineKind[] = [
     name: (snapshot) => snapshot.DBClusterSnapshotIdentifier,
     arn: arnOf('rds', 'cluster-snapshot:'),
     key: rdsKey,
-    async openings({ SnapshotType }, { name, scope }) {
-      if (SnapshotType === 'automated') return [];
+    async openings(item, snapshot) {
+      if (!(await canBeShared(item, snapshot))) return [];
+      const { name, scope } = snapshot;
       const answer = await scope.call('rds:DescribeDBClusterSnapshotAttributes', {
         DBClusterSnapshotIdentifier: name,
       });

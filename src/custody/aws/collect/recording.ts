@@ -8,6 +8,14 @@ import { keepFields, parseJson } from './fields.ts';
 
 const FORMAT = 'lockholm-aws-recording-1';
 
+/** This code replaces AWS's if the message names a service control policy, because no message is kept. */
+export const DENIED_BY_SCP = 'DeniedByServiceControlPolicy';
+
+/** The first call in each Region. Its answer is needed anyway, so it costs nothing. */
+export const PROBE = { call: 'kms:ListKeys', input: { Limit: 1000 } } as const;
+
+export const isNetworkError = (code: string): boolean => /^E[A-Z_]+$|^TimeoutError$/.test(code);
+
 export interface AwsAccount {
   readonly id: string;
   readonly partition: string;
@@ -17,6 +25,8 @@ export interface AwsAccount {
   readonly only: readonly string[];
   /** The host that answered, if it is not one of AWS. */
   readonly otherHost?: string;
+  /** Set if the account could not be entered: the role, and the code of the error. */
+  readonly refusal?: string;
 }
 
 export interface AwsRequest {
@@ -59,6 +69,8 @@ export class Recording {
   readonly head: RecordingHead;
   readonly #send: SendToAws | undefined;
   readonly #replies = new Map<string, AwsReply | Promise<AwsReply>>();
+  readonly #probes = new Map<string, Promise<string | undefined>>();
+  readonly #silentRegions = new Map<string, string>();
 
   /** Without `send`, a call that is not recorded fails. */
   constructor(head: RecordingHead, send?: SendToAws) {
@@ -94,6 +106,23 @@ export class Recording {
     return { output, ...(error !== undefined && { error }) };
   }
 
+  /**
+   * Returns the network's error if a Region does not answer. Each call to it would wait for its timeouts, so
+   * later accounts record the same error without a call. The home Region has answered during the sign-in.
+   */
+  async probe({ id, home }: AwsAccount, region: string): Promise<string | undefined> {
+    if (region === home) return undefined;
+    return this.#probes.getOrInsertComputed(`${id} ${region}`, async () => {
+      const request = { account: id, region, ...PROBE };
+      const earlier = this.#silentRegions.get(region);
+      if (earlier && this.#send) this.#replies.set(identify(request), { error: earlier });
+      const { output, error = '' } = await this.reply(request);
+      if (output !== undefined || !isNetworkError(error)) return undefined;
+      this.#silentRegions.set(region, error);
+      return error;
+    });
+  }
+
   /** Returns the text of the file, with one call on each line. */
   async format(): Promise<string> {
     const lines: string[] = [];
@@ -119,7 +148,7 @@ function parseHead({ at, isDemo, accounts }: Record<string, unknown>): Recording
 const isAccount = (value: unknown): value is AwsAccount =>
   isObject(value) &&
   Array.isArray(value.only) &&
-  [value.id, value.partition, value.home, value.otherHost ?? '', ...value.only].every(
+  [value.id, value.partition, value.home, value.otherHost ?? '', value.refusal ?? '', ...value.only].every(
     (text) => typeof text === 'string',
   );
 
@@ -155,7 +184,8 @@ function appendPage(earlier: Record<string, unknown> | undefined, page: Record<s
 
 /** Returns AWS's code of an error, or Node's if the network failed. */
 export function errorName(error: unknown): string {
-  const { name, code } = isObject(error) ? error : { name: error, code: undefined };
+  const { name, code, message }: Record<string, unknown> = isObject(error) ? error : { name: error };
+  if (typeof message === 'string' && message.includes('service control policy')) return DENIED_BY_SCP;
   const found = typeof code === 'string' && (name === 'Error' || name === 'AggregateError') ? code : name;
   return typeof found === 'string' && /^[\w.]{1,80}$/.test(found) ? found : 'Error';
 }

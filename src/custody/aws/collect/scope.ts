@@ -1,17 +1,9 @@
 /** Makes calls in one Region of one account, and records what could not be examined. */
 import { type CallInput, type CallName, type CallResult, callRow, type Topic } from './calls.ts';
-import type { AwsAccount, Recording } from './recording.ts';
+import { EVERYTHING, type Gap } from './gaps.ts';
+import type { AwsAccount, AwsReply, Recording } from './recording.ts';
 
-/** Something that could not be examined. The answers that depend on its topic are not known. */
-export interface Gap {
-  readonly topic: Topic;
-  readonly account: string;
-  readonly region: string;
-  /** A phrase such as `kms:DescribeKey failed with AccessDeniedException`. */
-  readonly reason: string;
-  /** The ARN of the affected key or resource. Without it, some of them may be missing from the report. */
-  readonly arn?: string;
-}
+export type { Gap };
 
 export class Scope {
   readonly account: AwsAccount;
@@ -47,19 +39,43 @@ export class Scope {
   arn = (service: string, resource: string): string =>
     `arn:${this.account.partition}:${service}:${this.region}:${this.account.id}:${resource}`;
 
+  /** Returns a scope in another account of the report, or undefined if that one cannot be called. */
+  inAccount(id: string): Scope | undefined {
+    const account = this.#recording.head.accounts.find((each) => each.id === id && !each.refusal);
+    return account && new Scope(this.#recording, this.#gaps, account, this.region, this.#arn);
+  }
+
   /** If the call fails, it records a gap and returns the pages that arrived, or undefined. */
   async call<Name extends CallName>(
     call: Name,
     input: CallInput<Name>,
   ): Promise<CallResult<Name> | undefined> {
-    const { output, error } = await this.#recording.reply({
-      account: this.account.id,
-      region: this.region,
-      call,
-      input,
-    });
-    if (error !== undefined) this.addGap(callRow(call).topic, `${call} failed with ${error}`);
-    return output as CallResult<Name> | undefined;
+    const { output, error } = await this.tryCall(call, input);
+    if (error !== undefined) {
+      const service = call.slice(0, call.indexOf(':'));
+      this.addGap(callRow(call).topic, `${call} failed with ${error}`, { service, error });
+    }
+    return output;
+  }
+
+  /**
+   * Returns the error of a failed call, and records no gap for it. If the Region does not answer, it records
+   * that gap, makes no call, and returns neither output nor error.
+   */
+  async tryCall<Name extends CallName>(
+    call: Name,
+    input: CallInput<Name>,
+  ): Promise<AwsReply & { readonly output?: CallResult<Name> }> {
+    const { account, region } = this;
+    const silence = await this.#recording.probe(account, region);
+    if (silence === undefined) {
+      const reply = await this.#recording.reply({ account: account.id, region, call, input });
+      return reply as AwsReply & { readonly output?: CallResult<Name> };
+    }
+    this.#isComplete = false;
+    const reason = `The Region does not answer (${silence}): check the network, or name the others with --region`;
+    this.about(undefined).addGap(EVERYTHING, reason);
+    return {};
   }
 
   /** Records a gap if a response lacks a field about access. If the scope already has a gap, it adds none. */
@@ -67,14 +83,15 @@ export class Scope {
     if (field === undefined && this.#isComplete) this.addGap('access', `${what} is missing`);
   }
 
-  addGap(topic: Topic, reason: string): void {
+  addGap(topics: Topic | readonly Topic[], reason: string, call?: Pick<Gap, 'service' | 'error'>): void {
     this.#isComplete = false;
     this.#gaps.push({
-      topic,
+      topics: [topics].flat(),
       account: this.account.id,
       region: this.region,
       reason,
       ...(this.#arn && { arn: this.#arn }),
+      ...call,
     });
   }
 }

@@ -1,13 +1,15 @@
 /** Examines the accounts of a recording. The same code runs against AWS and over a saved file. */
 import { unescape as decodePercents } from 'node:querystring';
 import { examineBuckets } from './buckets.ts';
+import { EVERYTHING, type Gap } from './gaps.ts';
 import { examineBackups, type HsmBackup, lookUpEvents, type TrailEvent } from './hsms.ts';
 import { type Access, type AwsKey, examineKeys } from './keys.ts';
 import type { FoundResource } from './kind.ts';
 import { regionalKinds } from './kinds.ts';
+import { examineNamedKeys } from './named-keys.ts';
 import { policyOpenings } from './outsiders.ts';
 import type { AwsAccount, Recording } from './recording.ts';
-import { type Gap, Scope } from './scope.ts';
+import { Scope } from './scope.ts';
 
 export interface AwsRole {
   readonly name: string;
@@ -23,6 +25,8 @@ export interface AccountSurvey {
   /** The enabled Regions that the user left out. */
   readonly skipped: readonly string[];
   readonly keys: readonly AwsKey[];
+  /** The keys that its resources name, but that it did not list. Another account may have listed them. */
+  readonly namedKeys: readonly AwsKey[];
   readonly resources: readonly FoundResource[];
   readonly roles: readonly AwsRole[];
   readonly backups: readonly HsmBackup[];
@@ -30,15 +34,30 @@ export interface AccountSurvey {
   readonly gaps: readonly Gap[];
 }
 
-/** The user chose a Region that the account does not have. */
+/** The user chose a Region that no account has. */
 export class RegionError extends Error {
   override readonly name = 'RegionError';
 }
 
-/** Examines all Regions of an account at once. Rejects with RegionError, and never because a call failed. */
+const NOTHING = {
+  regions: [],
+  skipped: [],
+  keys: [],
+  namedKeys: [],
+  resources: [],
+  roles: [],
+  backups: [],
+  events: [],
+};
+
+/** Examines all Regions of an account at once. It never rejects because a call failed. */
 export async function surveyAccount(recording: Recording, account: AwsAccount): Promise<AccountSurvey> {
   const gaps: Gap[] = [];
   const home = new Scope(recording, gaps, account, account.home);
+  if (account.refusal) {
+    home.addGap(EVERYTHING, `The account was not examined: ${account.refusal}`);
+    return { ...NOTHING, id: account.id, otherHost: account.otherHost, gaps };
+  }
   const { regions, skipped } = await chooseRegions(home);
   const everywhere = async <T>(examine: (scope: Scope) => Promise<readonly T[]>): Promise<T[]> =>
     (await Promise.all(regions.map((region) => examine(home.about(undefined, region))))).flat();
@@ -50,12 +69,14 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
     examineBuckets(home),
     ...regionalKinds.map(everywhere),
   ]);
+  const namedKeys = await examineNamedKeys(home, resources.flat(), keys);
   return {
     id: account.id,
     otherHost: account.otherHost,
     regions,
     skipped,
     keys,
+    namedKeys,
     backups,
     events,
     roles,
@@ -64,24 +85,35 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
   };
 }
 
-/** Rejects with RegionError. Its call is recorded, so `surveyAccount` does not repeat it. */
-export async function checkRegions(recording: Recording, account: AwsAccount): Promise<void> {
-  await chooseRegions(new Scope(recording, [], account, account.home));
+/**
+ * Rejects with RegionError if no account has one of the chosen Regions. One account may lack it, because each
+ * enables its own. The calls are recorded, so `surveyAccount` does not repeat them.
+ */
+export async function checkRegions(recording: Recording): Promise<void> {
+  const accounts = recording.head.accounts.filter(({ refusal }) => !refusal);
+  const choices = await Promise.all(
+    accounts.map((account) => chooseRegions(new Scope(recording, [], account, account.home))),
+  );
+  const known = new Set(choices.flatMap(({ regions, skipped }) => [...regions, ...skipped]));
+  const wrong = accounts.flatMap(({ only }) => only).find((region) => !known.has(region));
+  if (wrong === undefined) return;
+  const who = accounts.length === 1 ? `Account ${accounts[0]?.id} has` : 'The accounts have';
+  throw new RegionError(`${who} no Region ${wrong}, but only ${[...known].sort().join(', ')}.`);
 }
 
 async function chooseRegions(home: Scope): Promise<Pick<AccountSurvey, 'regions' | 'skipped'>> {
-  const { only, id } = home.account;
-  const { Regions = [] } = (await home.call('ec2:DescribeRegions', {})) ?? {};
-  const enabled = [...new Set(Regions.flatMap(({ RegionName }) => RegionName ?? []))].sort();
-  if (enabled.length === 0) {
-    if (only.length > 0) return { regions: only, skipped: [] };
-    home.addGap('data', `The Regions are not known, so only ${home.region} was examined`);
-    return { regions: [home.region], skipped: [] };
-  }
-  const wrong = only.find((region) => !enabled.includes(region));
-  if (wrong) throw new RegionError(`Account ${id} has no Region ${wrong}, but only ${enabled.join(', ')}.`);
-  const regions = only.length > 0 ? only : enabled;
-  return { regions, skipped: enabled.filter((region) => !regions.includes(region)) };
+  const { only } = home.account;
+  const { output, error = 'EmptyAnswer' } = await home.tryCall('ec2:DescribeRegions', {});
+  const enabled = [...new Set(output?.Regions?.flatMap(({ RegionName }) => RegionName ?? []))].sort();
+  if (enabled.length > 0)
+    return {
+      regions: enabled.filter(home.examines),
+      skipped: enabled.filter((region) => !home.examines(region)),
+    };
+  const reason = `ec2:DescribeRegions failed with ${error}`;
+  if (only.length > 0) home.addGap('names', reason);
+  else home.addGap(EVERYTHING, `${reason}, so only one Region was examined: name the others with --region`);
+  return { regions: only.length > 0 ? only : [home.region], skipped: [] };
 }
 
 const ASSUME = ['sts:AssumeRole', 'sts:AssumeRoleWithWebIdentity'];

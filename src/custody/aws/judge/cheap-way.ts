@@ -12,8 +12,6 @@ import { type AwsKey, keyIdOf } from '../collect/keys.ts';
 export interface CheapWaySigns {
   /** A phrase that follows the key's name, and names the cluster that fits best. */
   readonly summary: string;
-  /** Whether the dates agree. Otherwise they only allow that the key comes from the cluster. */
-  readonly isStrong: boolean;
   readonly evidence: readonly string[];
 }
 
@@ -43,46 +41,31 @@ export function cheapWayFinder(
       emptied.filter((each) => cluster === undefined || each.cluster === cluster),
       dates,
     );
-    const isClose = match !== undefined && match.distance <= CLOSE_DAYS;
     const evidence = [
-      ...(match ? describeBackup(match.backup, isClose) : []),
+      ...(match ? describeBackup(match) : []),
       ...(steps ?? own.slice(0, 1)).map(({ name, time, by }) => `${minute(time)}: ${name}, by ${by}.`),
     ];
-    const signs = (isStrong: boolean, summary: string) => ({ summary, isStrong, evidence });
-    if (isClose)
-      return signs(
-        true,
-        `was imported within days of a backup of ${match.backup.cluster}, which has no HSM now`,
-      );
-    if (steps) return signs(true, `was imported during the short life of an HSM of ${cluster}`);
-    return (
-      match && signs(false, `is imported, and may come from ${match.backup.cluster}, which has no HSM now`)
-    );
+    if (match)
+      return {
+        summary: `was imported within days of a backup of ${match.cluster}, which has no HSM now`,
+        evidence,
+      };
+    return steps && { summary: `was imported during the short life of an HSM of ${cluster}`, evidence };
   };
 }
 
-/** An HSM is backed up when it is deleted, so a backup from long before the key's creation is no sign. */
-function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]) {
-  const candidates = backups.flatMap((backup) => {
-    const backupDay = backup.created === undefined ? undefined : days(backup.created);
-    if (backupDay === undefined || dates.length === 0) return { backup, distance: Number.MAX_VALUE };
-    if (dates.every((date) => date - backupDay > CLOSE_DAYS)) return [];
-    return {
-      backup,
-      distance: dates.reduce((least, date) => Math.min(least, Math.abs(date - backupDay)), Infinity),
-    };
-  });
-  return candidates.sort((a, b) => a.distance - b.distance)[0];
+/** An HSM is backed up when it is deleted, so only a backup from the days around the import is a sign. */
+function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]): HsmBackup | undefined {
+  const distance = ({ created }: HsmBackup) =>
+    created
+      ? dates.reduce((least, date) => Math.min(least, Math.abs(date - days(created))), Infinity)
+      : Infinity;
+  return backups.filter((each) => distance(each) <= CLOSE_DAYS).sort((a, b) => distance(a) - distance(b))[0];
 }
 
-const describeBackup = (
-  { id, cluster, clusterIs, region, account }: HsmBackup,
-  isClose: boolean,
-): readonly string[] => [
+const describeBackup = ({ id, cluster, clusterIs, region, account }: HsmBackup): readonly string[] => [
   `${cluster} ${clusterIs === 'gone' ? 'is gone' : 'has no HSM'}, but its backup ${id} remains in ${region} of account ${account}.`,
-  isClose
-    ? `The backup was made within ${CLOSE_DAYS} days of the key's creation or import.`
-    : 'The dates neither confirm nor exclude a connection.',
+  `The backup was made within ${CLOSE_DAYS} days of the key's creation or import.`,
 ];
 
 type HsmLife = readonly [created: TrailEvent, deleted: TrailEvent];

@@ -29,13 +29,14 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
     title: 'Signs of keys exported from CloudHSM',
     why: 'The cheap way is to make a key in CloudHSM, export it, and import it into KMS. That saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
     next: 'Trace the imported key. If it must stay in HSMs, encrypt the data again under a key in a key store.',
-    needs: ['keys', 'hsms'],
+    needs: ['keys', 'data', 'hsms'],
   },
   imported: {
     title: 'Other imported keys',
     why: 'KMS has the key material as it has that of any key, and somebody unknown may have a copy.',
     next: 'Find out who has copies of the imported keys, and forbid new imports with a guardrail policy.',
-    needs: ['keys'],
+    // A resource that could not be read may name an imported key of another account.
+    needs: ['keys', 'data'],
   },
   unencrypted: {
     title: 'Not encrypted',
@@ -47,19 +48,19 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
     title: 'Open to everybody',
     why: 'Nothing limits these ways in to accounts that you named. A condition may still keep strangers out.',
     next: 'Close what is open to everybody, unless it is meant to be public.',
-    needs: ['keys', 'data', 'access'],
+    needs: ['access'],
   },
   'other-accounts': {
     title: 'Open to other accounts',
     why: 'Accounts outside this report can use these keys, reach this data or assume these roles.',
     next: 'Check that you know each of the other accounts. Add your own to the report with --profile or --role.',
-    needs: ['keys', 'data', 'access'],
+    needs: ['access', 'backups'],
   },
   'key-at-risk': {
     title: 'Data that may be lost',
     why: 'You cannot read data while its key is unusable, and never again once the key is deleted.',
-    next: 'Restore the keys that are disabled, expiring or about to be deleted, or encrypt their data again.',
-    needs: ['keys', 'data'],
+    next: 'Restore the keys that are disabled, expiring or about to be deleted, or encrypt their data again. Delete data whose key is gone.',
+    needs: ['keys', 'expiry', 'data'],
   },
 };
 
@@ -102,7 +103,7 @@ export function collectFindings(
   const findCheapWay = cheapWayFinder(backups, events);
   const ofImport = (key: JudgedKey): AwsFinding => {
     const signs = findCheapWay(key);
-    const about = { arn: key.arn, data: under(key.arn), isDoubtful: signs?.isStrong === false };
+    const about = { arn: key.arn, data: under(key.arn), isDoubtful: false };
     if (signs === undefined)
       return { ...about, kind: 'imported', text: `Key ${key.name} is imported.`, evidence: [] };
     return {

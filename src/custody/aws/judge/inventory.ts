@@ -1,7 +1,16 @@
 /** Joins resources with their keys, across Regions and accounts, and gives each its levels. */
-import { type AwsKey, keyIdOf, type Protection, protections } from '../collect/keys.ts';
+
+import type { Topic } from '../collect/calls.ts';
+import { type Gap, joinGaps } from '../collect/gaps.ts';
+import {
+  type AwsKey,
+  isAliasOfAws,
+  keyIdOf,
+  type Protection,
+  protections,
+  qualifyKey,
+} from '../collect/keys.ts';
 import type { FoundResource, KeySetting } from '../collect/kind.ts';
-import type { Gap } from '../collect/scope.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { judgeArrangement, type TwoLevels } from './arrangements.ts';
 
@@ -15,6 +24,8 @@ export interface JudgedResource extends Omit<FoundResource, 'settings' | 'noOper
   readonly protection: Protection;
   /** The ARNs of its keys, or their names if they were not found. */
   readonly keys: readonly string[];
+  /** Set if all its keys are deleted. */
+  readonly isLost?: true;
 }
 
 export interface AwsInventory {
@@ -26,24 +37,27 @@ export interface AwsInventory {
 interface Resolved {
   readonly protection: Protection;
   readonly key?: string;
+  readonly isDeleted?: boolean;
 }
 
 /** Returns the keys and resources, each with the worst first. */
 export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
-  const keys = surveys.flatMap((survey) => survey.keys);
+  // A key that its own account listed comes last, and so replaces the same key without its aliases.
+  const described = [...surveys.flatMap((each) => each.namedKeys), ...surveys.flatMap((each) => each.keys)];
+  const keys = [...new Map(described.map((key) => [key.arn, key])).values()];
   const byName = new Map(keys.flatMap((key) => namesOf(key).map((name) => [name, key])));
   const gaps = surveys.flatMap((survey) => survey.gaps);
-  const addGap = ({ account, region, arn }: AwsKey | FoundResource, topic: Gap['topic'], reason: string) =>
-    gaps.push({ topic, account, region, reason, arn });
+  const addGap = ({ account, region, arn }: AwsKey | FoundResource, topic: Topic, reason: string) =>
+    gaps.push({ topics: [topic], account, region, reason, arn });
 
+  const unresolved = new Map<string, FoundResource>();
   const resolve = (setting: KeySetting, resource: FoundResource): Resolved => {
     if (typeof setting === 'string') return { protection: setting };
-    const name = qualify(setting.key, resource);
+    const name = qualifyKey(setting.key, resource);
     const key = byName.get(name);
-    if (key) return { protection: key.protection, key: key.arn };
-    // The key behind such an alias is created at its first use.
-    if (/^arn:(?:[^:]*:){4}alias\/aws\//.test(name)) return { protection: 'aws-managed', key: name };
-    addGap(resource, 'keys', 'A key is deleted, hidden, or in an account or Region that was not examined');
+    if (key) return { protection: key.protection, key: key.arn, isDeleted: key.isDeleted === true };
+    if (isAliasOfAws(name)) return { protection: 'aws-managed', key: name };
+    unresolved.getOrInsert(name, resource);
     return { protection: 'unknown', key: name };
   };
   const resources = surveys
@@ -62,6 +76,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
         ...rest,
         protection,
         keys: named,
+        ...(found.length > 0 && found.every(({ isDeleted }) => isDeleted) && { isLost: true }),
         ...levels,
         ...(isDoubtful && { ifStatementsHold: 'not-known' }),
       };
@@ -69,7 +84,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   const judgedKeys = keys.map((key): JudgedKey => {
     const hasUnseenReplica = key.replicas.some((arn) => !byName.has(arn));
     if (hasUnseenReplica) addGap(key, 'access', 'A key has a replica that was not examined');
-    const access = { ...key.access, isComplete: key.access.isComplete && !hasUnseenReplica };
+    const access = key.access && { ...key.access, isComplete: key.access.isComplete && !hasUnseenReplica };
     return {
       ...key,
       access,
@@ -77,7 +92,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       ...judgeArrangement(key.protection, 'stated'),
     };
   });
-  const distinct = new Map(gaps.map((gap) => [JSON.stringify(gap), gap]));
+  const distinct = new Map(addUnresolved(joinGaps(gaps), unresolved).map((gap) => [JSON.stringify(gap), gap]));
   return {
     keys: judgedKeys.sort(worstFirst),
     resources: resources.sort(worstFirst),
@@ -90,10 +105,23 @@ const namesOf = ({ arn, aliases }: AwsKey): readonly string[] => [
   ...aliases.map((alias) => arn.slice(0, arn.indexOf(':key/') + 1) + alias),
 ];
 
-/** Returns the ARN of a key or alias. A short name is one in the resource's own account and Region. */
-function qualify(name: string, { arn, account, region }: FoundResource): string {
-  if (name.startsWith('arn:')) return name;
-  return `arn:${arn.split(':')[1]}:kms:${region}:${account}:${name.startsWith('alias/') ? name : `key/${name}`}`;
+/**
+ * Adds a gap for each name whose key was not found. If the name is an alias, and the aliases of its Region
+ * could not be listed, the existing gap is the cause, and now also spoils what depends on keys.
+ */
+function addUnresolved(gaps: readonly Gap[], names: ReadonlyMap<string, FoundResource>): readonly Gap[] {
+  const hidingAliases = gaps.filter(
+    ({ topics, arn, service }) => !arn && (service === 'kms' || topics.includes('keys')),
+  );
+  const causes = new Set<Gap>();
+  const added = [...names].flatMap(([arn, { account, region }]): readonly Gap[] => {
+    const cause = hidingAliases.find((gap) => arn.includes(`:${gap.region}:${gap.account}:alias/`));
+    if (cause) causes.add(cause);
+    const reason = 'A resource names an alias that does not exist, or a key in a Region that was left out';
+    return cause ? [] : [{ topics: ['keys'], account, region, reason, arn }];
+  });
+  const widen = (gap: Gap): Gap => ({ ...gap, topics: [...new Set<Topic>([...gap.topics, 'keys'])] });
+  return [...gaps.map((gap) => (causes.has(gap) ? widen(gap) : gap)), ...added];
 }
 
 const compareText = (a: string, b: string): number => Number(a > b) - Number(a < b);

@@ -1,5 +1,6 @@
 /** The report on AWS accounts. `--json` prints this value, and the other outputs are made from it. */
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
+import type { Topic } from '../collect/calls.ts';
 import { type Protection, protections } from '../collect/keys.ts';
 import type { RecordingHead } from '../collect/recording.ts';
 import type { Gap } from '../collect/scope.ts';
@@ -32,11 +33,7 @@ export interface AwsReport extends AwsInventory {
 export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly AccountSurvey[]): AwsReport {
   const inventory = takeInventory(surveys);
   const level = overallLevel(inventory);
-  // The HSMs matter only for keys that may be imported.
-  const mayImport = inventory.keys.some(({ protection }) => protection === 'imported');
-  const topics = new Set(
-    inventory.gaps.map(({ topic }) => topic).filter((topic) => topic !== 'hsms' || mayImport),
-  );
+  const topics = spoiledTopics(inventory);
   return {
     at,
     isDemo,
@@ -53,17 +50,30 @@ export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly 
   };
 }
 
-const canHideData = ({ topic, arn }: Gap): boolean => topic === 'data' && arn === undefined;
+/** Returns the topics about which the report is incomplete. */
+function spoiledTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<Topic> {
+  const spoiled = new Set(gaps.flatMap(({ topics }) => topics));
+  if (spoiled.has('backups')) spoiled.add('hsms');
+  // The HSMs matter only for keys that may be imported.
+  if (!keys.some(({ protection }) => protection === 'imported')) spoiled.delete('hsms');
+  // A key or resource that is missing from the report may be open. Each of the others has its own answer.
+  const mayMissSome = gaps.some((gap) => canHideData(gap) || (!gap.arn && gap.topics.includes('keys')));
+  if (mayMissSome || [...keys, ...resources].some(({ access }) => access?.isComplete === false))
+    spoiled.add('access');
+  return spoiled;
+}
+
+const canHideData = ({ topics, arn }: Gap): boolean => topics.includes('data') && arn === undefined;
 
 /**
  * Returns the worst level of all data. "Not known" ranks above "Yes, for now" here, because unknown data may
- * be at the worst level.
+ * be at the worst level. Data whose keys are deleted is left out, as deleted data is.
  */
 function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefined {
-  const found = new Set(resources.map(({ possible }) => possible));
+  const found = new Set(resources.filter(({ isLost }) => !isLost).map(({ possible }) => possible));
   // An account that has only keys keeps them for data elsewhere.
   const hasOnlyKeys =
-    resources.length === 0 && (keys.length > 0 || gaps.some(({ topic }) => topic === 'keys'));
+    found.size === 0 && (keys.length > 0 || gaps.some(({ topics }) => topics.includes('keys')));
   if (hasOnlyKeys || gaps.some(canHideData)) found.add('not-known');
   return (['for-ever', 'not-known', ...levels] as const).find((level) => found.has(level));
 }

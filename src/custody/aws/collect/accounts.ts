@@ -1,0 +1,65 @@
+/** Signs in to several accounts through roles. A role that is refused becomes one gap of the report. */
+import { type AwsConnection, connectToAws, type SignIn, SignInError } from './connection.ts';
+import { type AwsAccount, errorName, Recording } from './recording.ts';
+import { Scope } from './scope.ts';
+
+/** A refused account has no connection. */
+export type AccountEntry = Pick<AwsConnection, 'account'> & Partial<AwsConnection>;
+
+export const ROLE_ARN = /^arn:([a-z-]+):iam::(\d{12}):role\/./;
+
+/** No role can be assumed in an account that is in one of these states. */
+const CLOSED = ['SUSPENDED', 'CLOSED'];
+
+/** `onNext` reports progress. Rejects with SignInError if every role is refused. */
+export async function assumeRoles(
+  signIn: Omit<SignIn, 'role'>,
+  roles: readonly string[],
+  onNext: (done: number, total: number) => void,
+  caller?: AwsConnection,
+): Promise<readonly AccountEntry[]> {
+  const connections: AwsConnection[] = [];
+  const refused = new Map<string, SignInError>();
+  for (const [done, role] of roles.entries()) {
+    onNext(done, roles.length);
+    try {
+      connections.push(await connectToAws({ ...signIn, role }));
+    } catch (error) {
+      if (!(error instanceof SignInError)) throw error;
+      refused.set(role, error);
+    }
+  }
+  if (caller) connections.push(caller);
+  const [first] = connections;
+  if (first === undefined) throw [...refused.values()][0];
+  const refusals = [...refused].map(([role, { cause }]): AwsAccount => {
+    const refusal = `assuming ${role} failed with ${errorName(cause)}`;
+    return { ...first.account, id: ROLE_ARN.exec(role)?.[2] ?? '', refusal };
+  });
+  return [...connections, ...refusals.map((account) => ({ account }))];
+}
+
+/**
+ * Assumes the role of this name in each account of the caller's organization. The management account often
+ * lacks the role, so the caller's own account falls back on the caller's credentials. Rejects with
+ * SignInError if the list of accounts is incomplete, because a report could not say what it misses.
+ */
+export async function enterOrganization(
+  signIn: Omit<SignIn, 'role'>,
+  roleName: string,
+  onNext: (done: number, total: number) => void,
+): Promise<readonly AccountEntry[]> {
+  const caller = await connectToAws({ ...signIn, role: undefined });
+  const { account } = caller;
+  const recording = new Recording({ at: '', isDemo: false, accounts: [account] }, caller.send);
+  const scope = new Scope(recording, [], account, account.home);
+  const { output, error } = await scope.tryCall('organizations:ListAccounts', {});
+  if (error)
+    throw new SignInError(
+      `Account ${account.id} cannot list its organization (${error}): use the management account or a delegated administrator, and allow organizations:ListAccounts.`,
+    );
+  const roles = (output?.Accounts ?? [])
+    .filter(({ State = '' }) => !CLOSED.includes(State))
+    .map(({ Id }) => `arn:${account.partition}:iam::${Id}:role/${roleName}`);
+  return assumeRoles(signIn, roles, onNext, caller);
+}

@@ -1,0 +1,54 @@
+/** What could not be examined. One cause is one gap, and a gap spoils only the answers that depend on it. */
+import type { Topic } from './calls.ts';
+import { DENIED_BY_SCP } from './recording.ts';
+
+/** Something that could not be examined. The answers that depend on one of its topics are not known. */
+export interface Gap {
+  readonly topics: readonly Topic[];
+  readonly account: string;
+  readonly region: string;
+  /** A phrase such as `kms:DescribeKey failed with AccessDeniedException`. */
+  readonly reason: string;
+  /** The ARN of the affected key or resource. Without it, some of them may be missing from the report. */
+  readonly arn?: string;
+  /** If the gap is one failed call, this is the prefix that IAM gives its service. */
+  readonly service?: string;
+  /** If the gap is one failed call, this is the code of its error. */
+  readonly error?: string;
+}
+
+/** The topics of a gap that hides a whole Region or account. */
+export const EVERYTHING: readonly Topic[] = ['keys', 'expiry', 'hsms', 'data', 'access'];
+
+/** About 20 services are called in each Region. If half of them fail in one way, they share a cause. */
+const MANY_SERVICES = 10;
+
+/** Each service has its own code for a call that a policy does not allow. */
+const isDenial = (error: string): boolean =>
+  /Denied|Unauthorized|NotAuthorized|AuthorizationError|Forbidden/.test(error);
+
+/**
+ * Replaces the failed calls by one gap wherever many services fail alike in one Region of an account.
+ *
+ * One probe cannot find a denied Region, because a policy that denies Regions usually exempts some services.
+ * That of Control Tower exempts KMS. So all calls are made, and what they return is kept.
+ */
+export function joinGaps(gaps: readonly Gap[]): readonly Gap[] {
+  const alike = Map.groupBy(gaps, ({ account, region, error }) =>
+    [account, region, error && isDenial(error) ? 'denied' : error].join(),
+  );
+  return [...alike.values()].flatMap((group) => {
+    const [first] = group;
+    if (!first?.error || new Set(group.map(({ service }) => service)).size < MANY_SERVICES) return group;
+    const topics = [...new Set(group.flatMap((gap) => gap.topics))].sort();
+    return { topics, account: first.account, region: first.region, reason: explain(first.error, group) };
+  });
+}
+
+function explain(error: string, group: readonly Gap[]): string {
+  if (group.some((gap) => gap.error === DENIED_BY_SCP))
+    return 'A service control policy denies the Region: name the allowed ones with --region';
+  if (isDenial(error))
+    return 'Most calls are denied: allow those of --print-policy, or name the allowed Regions with --region';
+  return `Most calls failed with ${error}`;
+}

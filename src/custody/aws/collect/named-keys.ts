@@ -1,0 +1,43 @@
+/** Examines the keys that resources name, but that KMS did not list: deleted ones, and other accounts'. */
+import { type AwsKey, examineForeignKey, examineKey, isAliasOfAws, qualifyKey } from './keys.ts';
+import type { FoundResource, Named } from './kind.ts';
+import type { Scope } from './scope.ts';
+
+/** The Region becomes part of a host name, so a name from a response must have exactly this form. */
+const KEY_ARN = /^arn:[a-z-]+:kms:([a-z]+(?:-[a-z]+){1,3}-\d):(\d{12}):(key|alias)\/./;
+
+/** Describes each such key once, however many resources name it. */
+export async function examineNamedKeys(
+  home: Scope,
+  resources: readonly FoundResource[],
+  listed: readonly AwsKey[],
+): Promise<readonly AwsKey[]> {
+  const arns = new Set(
+    resources.flatMap((resource) =>
+      resource.settings.flatMap((each) => (typeof each === 'string' ? [] : qualifyKey(each.key, resource))),
+    ),
+  );
+  for (const { arn } of listed) arns.delete(arn);
+  return (await Promise.all([...arns].map((arn) => examineNamedKey(home, arn)))).flat();
+}
+
+async function examineNamedKey(home: Scope, arn: string): Promise<readonly AwsKey[]> {
+  const [, region, account = '', type] = KEY_ARN.exec(arn) ?? [];
+  if (region === undefined || !home.examines(region) || isAliasOfAws(arn)) return [];
+  const scope = home.about(arn, region);
+  // Only a key's own account learns that it is deleted. That account also lists its aliases.
+  const owner = scope.inAccount(account);
+  if (owner === undefined) return [await examineForeignKey(scope, arn, account)];
+  return type === 'key' ? [await examineKey(owner, arn, [])] : [];
+}
+
+/**
+ * Whether a snapshot is under a key that AWS manages. EC2 and RDS refuse to share such a snapshot, so no call
+ * needs to ask. Source: "Share an Amazon EBS snapshot" and "Sharing encrypted snapshots" in their guides.
+ */
+export async function isUnderKeyOfAws(key: string | undefined, { arn, scope }: Named): Promise<boolean> {
+  if (key === undefined) return false;
+  const KeyId = qualifyKey(key, { arn, account: scope.account.id, region: scope.region });
+  if (!KeyId.startsWith(scope.arn('kms', 'key/'))) return isAliasOfAws(KeyId);
+  return (await scope.tryCall('kms:DescribeKey', { KeyId })).output?.KeyMetadata?.KeyManager === 'AWS';
+}
