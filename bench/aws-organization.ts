@@ -28,7 +28,17 @@ const cwd = mkdtempSync(join(tmpdir(), 'lockholm-bench-organization-'));
 try {
   const usage =
     'data:text/javascript,import fs from "node:fs"; process.on("exit", () => fs.writeFileSync("usage", JSON.stringify(process.resourceUsage())))';
-  const command = ['custody', 'aws', '--organization', 'audit', '--json', '--save', 'saved', '--html', 'page'];
+  const command = [
+    'custody',
+    'aws',
+    '--organization',
+    'audit',
+    '--json',
+    '--save',
+    'saved',
+    '--html',
+    'page',
+  ];
   const started = performance.now();
   const child = spawn(process.execPath, ['--import', usage, lockholmMain, ...command], {
     cwd,
@@ -38,7 +48,9 @@ try {
   const [output] = await Promise.all([text(child.stdout), once(child, 'close')]);
   const seconds = (performance.now() - started) / 1000;
   const { accounts, resources, gaps }: AwsReport = JSON.parse(output);
-  const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(readFileSync(join(cwd, 'usage'), 'utf8'));
+  const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(
+    readFileSync(join(cwd, 'usage'), 'utf8'),
+  );
   const mib = maxRSS / 1024;
   const cpu = (userCPUTime + systemCPUTime) / 1e6;
   const calls = organization.counts.values().reduce((sum, n) => sum + n, 0);

@@ -76,6 +76,7 @@ const sources = {
   },
   ip: { command: 'apt-get install iproute2' },
   iptables: { command: 'apt-get install iptables iproute2' },
+  jq: { command: 'apt-get install jq', conda: 'jq' },
   'kube-apiserver': {
     command: 'install micromamba, then npm run test:platforms',
     conda: 'kubernetes-server=1.34',

@@ -80,7 +80,10 @@ const withKey =
 test('snapshots under a deleted key are lost data, and no gap', async () => {
   const { report, saved } = await examine(withKey(keyArn('gone'), () => refuse('NotFoundException')));
   assert.deepEqual([reasons(report), failing(report)], [[], { 'key-at-risk': 3 }]);
-  assert.match(report.findings[0]?.text ?? '', /^Key gone does not exist any more, so the data under it is lost/);
+  assert.match(
+    report.findings[0]?.text ?? '',
+    /^Key gone does not exist any more, so the data under it is lost/,
+  );
   assert.equal(report.findings[0]?.data.length, 2);
   await refuseEachCall(saved);
 });
@@ -90,7 +93,9 @@ test('only the account of a key can say that it is deleted', async () => {
   assert.equal(failing((await examine(answer)).report)['key-at-risk'], 4);
   const { report, sent } = await examine(answer, [OWN, OTHER]);
   assert.deepEqual(failing(report), { 'key-at-risk': 3 });
-  assert.ok(sent.every(({ account, input }) => account === OTHER || !JSON.stringify(input).includes('theirs')));
+  assert.ok(
+    sent.every(({ account, input }) => account === OTHER || !JSON.stringify(input).includes('theirs')),
+  );
 });
 
 test("another account's key is described once, and counts if it is imported", async () => {
@@ -109,7 +114,10 @@ test('a key that its owner hides is one gap, which does not spoil the checks of 
 });
 
 test("a key's name cannot create a key of AWS, or choose the host of a request", async () => {
-  const names = [FOREIGN_KEY.replace('key/theirs', 'alias/aws/ebs'), FOREIGN_KEY.replace(REGION, 'example.com/')];
+  const names = [
+    FOREIGN_KEY.replace('key/theirs', 'alias/aws/ebs'),
+    FOREIGN_KEY.replace(REGION, 'example.com/'),
+  ];
   const { sent } = await examine(snapshotsUnder(...names));
   assert.deepEqual(
     sent.filter(({ call }) => call === 'kms:DescribeKey').map(({ input }) => input),
@@ -125,9 +133,12 @@ test('a Region that a service control policy denies is one gap, which names the 
     throw Object.assign(new Error(message), { name: 'AccessDeniedException' });
   };
   for (const exempt of ['none:', 'kms:']) {
-    const answer: Answer = (request) => request.region === FAR && !request.call.startsWith(exempt) && denied(request);
+    const answer: Answer = (request) =>
+      request.region === FAR && !request.call.startsWith(exempt) && denied(request);
     const { report } = await examine(answer);
-    assert.deepEqual(reasons(report), ['A service control policy denies the Region: name the allowed ones with --region']);
+    assert.deepEqual(reasons(report), [
+      'A service control policy denies the Region: name the allowed ones with --region',
+    ]);
     assert.match(awsSummary(report, 120).join(' '), /1 gap\b.*ap-south-1.*--region/);
     assert.equal(Object.keys(failing(report)).length, 1 + findingKinds.length);
     assert.deepEqual(failing((await examine(answer, [OWN], [REGION])).report), {});
@@ -143,7 +154,10 @@ test('a Region that does not answer gets one probe for all accounts, even if it 
     [OWN, OTHER],
   );
   assert.equal(sent.filter(({ region }) => region === FAR).length, 1);
-  assert.deepEqual(report.gaps.map(({ account }) => account), [OWN, OTHER]);
+  assert.deepEqual(
+    report.gaps.map(({ account }) => account),
+    [OWN, OTHER],
+  );
   assert.match(awsSummary(report, 120).join(' '), /1 gap\b.*ap-south-1.*does not answer \(TimeoutError\)/);
   assert.deepEqual(Object.values(failing(report)), [4, ...findingKinds.map(() => 4)]);
 });
@@ -191,8 +205,14 @@ test('no call asks with whom a snapshot is shared if AWS manages its key', async
   }));
   const { sent } = await examine(({ call, input, region }) => {
     if (call === 'kms:DescribeKey' && input.KeyId === keyArn('of-aws')) return metadata('AWS_KMS', 'AWS');
-    return call.endsWith('Snapshots') && region === REGION && { Snapshots: under, DBSnapshots: under, DBClusterSnapshots: under };
+    return (
+      call.endsWith('Snapshots') &&
+      region === REGION && { Snapshots: under, DBSnapshots: under, DBClusterSnapshots: under }
+    );
   });
   const asked = sent.filter(({ call }) => call.includes('SnapshotAttribute'));
-  assert.deepEqual(asked.map(({ input }) => Object.values(input)[0]), ['s1', 's1', 's1']);
+  assert.deepEqual(
+    asked.map(({ input }) => Object.values(input)[0]),
+    ['s1', 's1', 's1'],
+  );
 });

@@ -47,23 +47,41 @@ function answerSts(accounts: readonly StandInAccount[], { id }: StandInAccount, 
   if (!target || target.refusesRole)
     return [403, tags({ ErrorResponse: tags({ Error: tags({ Code: 'AccessDenied', Message: 'No' }) }) })];
   const session = { AccessKeyId: target.id, SecretAccessKey: 's', SessionToken: 't' };
-  return xml({ AssumeRoleResult: tags({ Credentials: tags({ ...session, Expiration: '2999-01-01T00:00:00Z' }) }) });
+  return xml({
+    AssumeRoleResult: tags({ Credentials: tags({ ...session, Expiration: '2999-01-01T00:00:00Z' }) }),
+  });
 }
 
 function answerEc2(account: StandInAccount, { Action, MaxResults, NextToken = '0' }: Input): Reply {
   if (Action !== 'DescribeSnapshots')
-    return xml({ regionInfo: tags({ item: tags({ regionName: REGION }) }), volumeSet: '', createVolumePermission: '' });
+    return xml({
+      regionInfo: tags({ item: tags({ regionName: REGION }) }),
+      volumeSet: '',
+      createVolumePermission: '',
+    });
   const { id, snapshots = [] } = account;
   const start = Number(NextToken);
   const end = start + Number(MaxResults);
-  const items = snapshots.slice(start, end).map((key, n) =>
-    tags({ item: tags({ snapshotId: `snap-${id}-${start + n}`, encrypted: 'true', kmsKeyId: keyArnIn(account, key) }) }),
-  );
+  const items = snapshots
+    .slice(start, end)
+    .map((key, n) =>
+      tags({
+        item: tags({
+          snapshotId: `snap-${id}-${start + n}`,
+          encrypted: 'true',
+          kmsKeyId: keyArnIn(account, key),
+        }),
+      }),
+    );
   return xml({ snapshotSet: items.join(''), ...(end < snapshots.length && { nextToken: String(end) }) });
 }
 
 /** Lists one account on each page, after an empty first page, which AWS may also send. */
-function listAccounts(accounts: readonly StandInAccount[], caller: StandInAccount, { NextToken }: Input): Reply {
+function listAccounts(
+  accounts: readonly StandInAccount[],
+  caller: StandInAccount,
+  { NextToken }: Input,
+): Reply {
   if (caller !== accounts[0]) return json({ __type: 'AccessDeniedException' }, 400);
   const next = Number(NextToken ?? -1) + 1;
   const account = accounts[next - 1];
@@ -79,13 +97,25 @@ function answerInJson(account: StandInAccount, { KeyId = '' }: Input): Reply {
   return json({
     ...emptyLists,
     Keys: Object.keys(keys).map((key) => ({ KeyArn: keyArnIn(account, key) })),
-    KeyMetadata: { KeyManager: 'CUSTOMER', KeyState: 'Enabled', Origin: 'AWS_KMS', ...keys[KeyId.split('/')[1] ?? ''] },
+    KeyMetadata: {
+      KeyManager: 'CUSTOMER',
+      KeyState: 'Enabled',
+      Origin: 'AWS_KMS',
+      ...keys[KeyId.split('/')[1] ?? ''],
+    },
     Policy: '{"Statement":[]}',
-    Backups: hsmBackupAt ? [{ BackupId: 'backup-1', ClusterId: 'cluster-central', CreateTimestamp: hsmBackupAt }] : [],
+    Backups: hsmBackupAt
+      ? [{ BackupId: 'backup-1', ClusterId: 'cluster-central', CreateTimestamp: hsmBackupAt }]
+      : [],
   });
 }
 
-function answer(accounts: readonly StandInAccount[], caller: StandInAccount, service: string, input: Input): Reply {
+function answer(
+  accounts: readonly StandInAccount[],
+  caller: StandInAccount,
+  service: string,
+  input: Input,
+): Reply {
   if (service === 'sts') return answerSts(accounts, caller, input);
   if (service === 'organizations') return listAccounts(accounts, caller, input);
   if (service === 'ec2') return answerEc2(caller, input);
@@ -98,9 +128,12 @@ function answer(accounts: readonly StandInAccount[], caller: StandInAccount, ser
 export async function startOrganization(accounts: readonly StandInAccount[]): Promise<OrganizationStandIn> {
   const counts = new Map<string, number>();
   const server = createServer(async (request, response) => {
-    const [, id, service = ''] = /Credential=(\d+)\/\d+\/[^/]+\/([^/]+)/.exec(request.headers.authorization ?? '') ?? [];
+    const [, id, service = ''] =
+      /Credential=(\d+)\/\d+\/[^/]+\/([^/]+)/.exec(request.headers.authorization ?? '') ?? [];
     const body = await text(request);
-    const input: Input = body.startsWith('{') ? JSON.parse(body) : Object.fromEntries(new URLSearchParams(body));
+    const input: Input = body.startsWith('{')
+      ? JSON.parse(body)
+      : Object.fromEntries(new URLSearchParams(body));
     const operation = input.Action ?? String(request.headers['x-amz-target'] ?? service);
     counts.set(operation, (counts.get(operation) ?? 0) + 1);
     const caller = accounts.find((each) => each.id === id);

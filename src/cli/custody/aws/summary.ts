@@ -12,6 +12,7 @@ import {
   notAwsNotes,
   QUESTION,
   scopeText,
+  some,
 } from '../../../custody/aws/render/words.ts';
 import { levelWords } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
@@ -87,10 +88,12 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
   });
 }
 
+/** It counts causes, because one missing permission can affect thousands of resources. */
 function gapsText({ gaps }: AwsReport): string {
-  const [first] = groupGaps(gaps);
+  const causes = groupGaps(gaps);
+  const [reason, affected] = causes[0] ?? [];
   const always = 'Not examined: single objects, other services, and some ways of sharing.';
-  return first
-    ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'For example: ' : ''}${first[0]}. ${always}`
-    : always;
+  if (affected === undefined) return always;
+  const regions = some([...new Set(affected.map(({ region }) => region))], 2);
+  return `${count(causes.length, 'gap')}${causes.length > 1 ? ', such as' : ','} in ${regions}: ${reason}. ${always}`;
 }

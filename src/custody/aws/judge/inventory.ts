@@ -92,7 +92,9 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       ...judgeArrangement(key.protection, 'stated'),
     };
   });
-  const distinct = new Map(addUnresolved(joinGaps(gaps), unresolved).map((gap) => [JSON.stringify(gap), gap]));
+  const distinct = new Map(
+    addUnresolved(joinGaps(gaps), unresolved).map((gap) => [JSON.stringify(gap), gap]),
+  );
   return {
     keys: judgedKeys.sort(worstFirst),
     resources: resources.sort(worstFirst),

@@ -159,7 +159,7 @@ function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
   ]);
   const scope = accounts.map(
     ({ id, regions, skipped }) =>
-      `Account ${id} was examined in ${regions.join(', ')}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
+      `Account ${id} was examined in ${regions.join(', ') || 'no Region'}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
   );
   return html`<h2 id="gaps">What was not examined</h2>
 ${rows.length > 0 ? html`<div class="list">${table(['Not known, because', 'Regions', 'Accounts', 'Affected'], rows)}</div>` : ''}

@@ -9,8 +9,11 @@ import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/judge/repo
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
+import { requirePrograms } from '../../support/programs.ts';
 import { startOrganization } from './organization-stand-in.ts';
 import { reportOf, reportWith } from './support.ts';
+
+await requirePrograms('bash', 'jq');
 
 const PAGE = 'docs/use/aws-organization.md';
 const [findImports = '', checkPlan = ''] = shellBlocks(PAGE);
@@ -45,7 +48,10 @@ test("the page's command finds the cheap way across accounts, and a refused acco
   assert.equal(code, 3, stderr);
   const report: AwsReport = JSON.parse(stdout);
   assert.deepEqual(report.accounts.map(({ id }) => id).sort(), [MANAGEMENT, SHOP, HSMS, LOCKED]);
-  assert.match(report.findings.find(({ kind }) => kind === 'cheap-way')?.text ?? '', /payroll .* cluster-central/);
+  assert.match(
+    report.findings.find(({ kind }) => kind === 'cheap-way')?.text ?? '',
+    /payroll .* cluster-central/,
+  );
   assert.deepEqual(
     report.gaps.map(({ reason }) => reason),
     [`The account was not examined: assuming arn:aws:iam::${LOCKED}:role/audit failed with AccessDenied`],
@@ -56,10 +62,15 @@ test("the page's command finds the cheap way across accounts, and a refused acco
 });
 
 test('if one of several roles is refused, the report has one gap, and no check passes', async () => {
-  const { code, stdout, stderr } = await lockholm(['custody', 'aws', '--json', ...roles(LOCKED, HSMS)], { env });
+  const { code, stdout, stderr } = await lockholm(['custody', 'aws', '--json', ...roles(LOCKED, HSMS)], {
+    env,
+  });
   assert.equal(code, 4, stderr);
   const report: AwsReport = JSON.parse(stdout);
-  assert.deepEqual(report.gaps.map(({ account }) => account), [LOCKED]);
+  assert.deepEqual(
+    report.gaps.map(({ account }) => account),
+    [LOCKED],
+  );
   assert.equal(runAwsCheck(report, { finding: 'imported' }), 4);
 });
 
