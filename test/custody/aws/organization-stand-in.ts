@@ -62,17 +62,15 @@ function answerEc2(account: StandInAccount, { Action, MaxResults, NextToken = '0
   const { id, snapshots = [] } = account;
   const start = Number(NextToken);
   const end = start + Number(MaxResults);
-  const items = snapshots
-    .slice(start, end)
-    .map((key, n) =>
-      tags({
-        item: tags({
-          snapshotId: `snap-${id}-${start + n}`,
-          encrypted: 'true',
-          kmsKeyId: keyArnIn(account, key),
-        }),
+  const items = snapshots.slice(start, end).map((key, n) =>
+    tags({
+      item: tags({
+        snapshotId: `snap-${id}-${start + n}`,
+        encrypted: 'true',
+        kmsKeyId: keyArnIn(account, key),
       }),
-    );
+    }),
+  );
   return xml({ snapshotSet: items.join(''), ...(end < snapshots.length && { nextToken: String(end) }) });
 }
 
