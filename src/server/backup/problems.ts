@@ -1,6 +1,5 @@
 /** The problems of backups, and of a server that was restored from one. */
 
-import { backlogText } from './repository/point.ts';
 import { existsSync } from 'node:fs';
 import { replacedPath } from '../../base/files/data-files.ts';
 import type { VolumeClient } from '../../keys/volume-host/client.ts';
@@ -8,6 +7,7 @@ import type { Problems } from '../platform/service/problems.ts';
 import { idsWhere, listed } from '../platform/service/problems.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { listBackups } from './record.ts';
+import { shortfallText } from './repository/point.ts';
 import type { BackupParts } from './status.ts';
 import type { CapturedDisk } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
@@ -94,7 +94,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'Add space, or run `lockholm backup prune --now`. The content then catches up. ' +
         'The repository keeps overwritten and deleted content for `backup-days`, which no account’s limit counts.',
-      detect: ({ continuous }) => continuous?.state.backlog && backlogText(continuous.state.backlog),
+      detect: ({ continuous }) => continuous?.state.shortfall && shortfallText(continuous.state.shortfall),
     },
     BackupStale: {
       level: 'warning',

@@ -9,7 +9,7 @@ import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
 import { readCopy } from './repository/copies.ts';
 import type { ContentSummary, Point } from './repository/point.ts';
-import { ABANDONED_MS, backlogText, staleClusterText } from './repository/point.ts';
+import { ABANDONED_MS, shortfallText, staleClusterText } from './repository/point.ts';
 import type { Repository } from './repository/repository.ts';
 import {
   copyName,
@@ -105,7 +105,9 @@ class Verification {
     if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (this.#thinned > first)
-      losses.push(`the points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`);
+      losses.push(
+        `the points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
+      );
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {
       points: names.length,
@@ -147,13 +149,15 @@ class Verification {
     }
     const isRemoved = async (file: string) =>
       number < this.#thinned && (await this.#repository.size(file).catch(ignoreDamage)) === undefined;
-    if (!(await isRemoved(rangesName(content)))) await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
+    if (!(await isRemoved(rangesName(content))))
+      await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
     const index = await checkArchive<ContentSummary>(this.#repository, content).catch(this.#collect);
     if (index === undefined) return;
     const { skipped: bytes } = index.summary;
-    if (bytes) this.#lost.push(`${name} is incomplete: it lacks ${backlogText({ since: time, bytes })}`);
+    if (bytes) this.#lost.push(`${name} is incomplete: it lacks ${shortfallText({ since: time, bytes })}`);
     for await (const [head] of readRecords(this.#repository, index)) {
-      if (head[0] === 'file' && !(await isRemoved(copyName(head[1])))) await this.#checkCopy(copyName(head[1]));
+      if (head[0] === 'file' && !(await isRemoved(copyName(head[1]))))
+        await this.#checkCopy(copyName(head[1]));
       this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
       if (head[0] === 'lost')
         this.#lost.push(

@@ -58,7 +58,9 @@ export async function startSite(common: readonly string[] = [], bucket?: BucketS
   const client = bucket && new BucketClient(bucket);
   await (client ? initBucketRepository(client, 'repo') : initRepository(path('repo'), 'repo'));
   const place = (name: string) =>
-    bucket && name === 'repo' ? [bucket.url, ...bucketFlags('backup', bucket)] : [name === 'repo' ? (elsewhere ?? path(name)) : path(name)];
+    bucket && name === 'repo'
+      ? [bucket.url, ...bucketFlags('backup', bucket)]
+      : [name === 'repo' ? (elsewhere ?? path(name)) : path(name)];
   const start = async (name: string, repository = 'repo', options: ServerOptions = {}) => ({
     ...(await startServer({
       ...options,

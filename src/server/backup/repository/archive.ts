@@ -98,7 +98,10 @@ export class ArchiveWriter {
    * Like `publish`, but if the name is taken, keeps the existing archive. Returns whether the archive with
    * that name has the same records as this one.
    */
-  async publishUnlessTaken(authenticator: Pick<RowAuthenticator, 'authenticate'>, facts = {}): Promise<boolean> {
+  async publishUnlessTaken(
+    authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    facts = {},
+  ): Promise<boolean> {
     const { archive, isNew } = await this.#finish(facts, authenticator);
     return (
       isNew || (await checkArchive(this.#repository, archive.name).catch(ignoreDamage))?.hash === archive.hash

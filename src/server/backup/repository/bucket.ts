@@ -3,7 +3,6 @@
  * docs/internals/formats/backup-bucket.md.
  */
 
-import { isRefusedWrite } from './reserve.ts';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { assertDefined } from '../../../base/ids.ts';
@@ -21,6 +20,7 @@ import {
 } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
 import { IDENTITY_FILE, identityText, readIdentity, type WritableRepository } from './repository.ts';
+import { isRefusedWrite } from './reserve.ts';
 
 /** Objects up to this size are fetched with one request. */
 const SMALL_BYTES = 128 * 1024;

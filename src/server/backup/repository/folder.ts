@@ -1,6 +1,5 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
-import { backupReserveOf } from './reserve.ts';
 import type { Stats } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { constants, lchown, link, mkdir, open, readdir, stat, statfs, unlink } from 'node:fs/promises';
@@ -13,6 +12,7 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import type { WritableRepository } from './repository.ts';
 import { IDENTITY_FILE, identityText, newUpload, putFile } from './repository.ts';
+import { backupReserveOf } from './reserve.ts';
 
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;

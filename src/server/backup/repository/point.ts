@@ -20,13 +20,13 @@ export interface JournalExtent {
 export type BytesByAccount = Readonly<Record<string, number>>;
 
 /** The content that was skipped. It includes content that was overwritten or deleted afterwards. */
-export interface Backlog {
+export interface Shortfall {
   /** The time of the first point that lacks some of it, in milliseconds since the epoch. */
   readonly since: number;
   readonly bytes: BytesByAccount;
 }
 
-export function backlogText({ since, bytes }: Backlog): string {
+export function shortfallText({ since, bytes }: Shortfall): string {
   const amounts = Object.entries(bytes)
     .sort(([, a], [, b]) => b - a)
     .map(([account, size]) => `${Math.ceil(size / 2 ** 20)} MiB of ${account}`);
@@ -76,7 +76,7 @@ export interface Point {
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
   /** Set if content was skipped for lack of space since the last complete snapshot. */
-  readonly backlog?: Backlog;
+  readonly shortfall?: Shortfall;
   /**
    * Set on the last point of a hand-over, if it lacks nothing. The server must write another point before it
    * serves again.
@@ -88,9 +88,18 @@ export interface Point {
 export const ABANDONED_MS = 120_000;
 
 /** Completes a summary. A point that lacks anything is not final. */
-export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<string>, backlog?: Backlog): Point {
-  const lacksNothing = pending.size === 0 && !backlog && point.staleClusters.length === 0;
-  return { ...point, pending: [...pending], ...(backlog && { backlog }), ...(isFinal && lacksNothing && { isFinal }) };
+export function withPending(
+  { isFinal, ...point }: Point,
+  pending: ReadonlySet<string>,
+  shortfall?: Shortfall,
+): Point {
+  const lacksNothing = pending.size === 0 && !shortfall && point.staleClusters.length === 0;
+  return {
+    ...point,
+    pending: [...pending],
+    ...(shortfall && { shortfall }),
+    ...(isFinal && lacksNothing && { isFinal }),
+  };
 }
 
 /**

@@ -11,7 +11,6 @@
  * instead.
  */
 
-import { isRefusedWrite } from './reserve.ts';
 import { hash, randomUUID } from 'node:crypto';
 import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, writeCopy } from './copies.ts';
@@ -28,6 +27,7 @@ import {
   RETIRED,
   startName,
 } from './repository.ts';
+import { isRefusedWrite } from './reserve.ts';
 
 /** The process of a repository offers these calls. */
 export interface UnguardedAccess extends WritableRepository {
@@ -153,7 +153,8 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
         pointNumberOf(name) > number || name.includes(id) || kept.includes(name);
       // The newest go first, so that the remaining points can be restored even without the start marker.
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'thinned', 'start'])
-        for (const name of (await listNumbered(access, folder)).toReversed()) if (!isKept(name)) await remove(name);
+        for (const name of (await listNumbered(access, folder)).toReversed())
+          if (!isKept(name)) await remove(name);
     },
     async removeCopies(names, checks) {
       // Check before listing anything, because the names could belong to a successor's new copies.

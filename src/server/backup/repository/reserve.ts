@@ -7,7 +7,7 @@
  */
 
 import { isDiskFull } from '../../../base/outage.ts';
-import type { WritableRepository } from './repository.ts';
+import { putFile, type Repository, type WritableRepository } from './repository.ts';
 
 const MIB = 1024 * 1024;
 const FIRST_PAUSE_MS = 10_000;
@@ -20,6 +20,13 @@ export const backupReserveOf = (total: number): number =>
 /** Whether a disk is full, or a store has refused a request. Stores have no common error for a quota. */
 export const isRefusedWrite = (error: unknown): boolean =>
   isDiskFull(error) || Object(error).code === 'refused';
+
+/** Writes an empty file. Returns false if the repository refuses it. */
+export const putMarker = (repository: Repository, name: string): Promise<boolean> =>
+  putFile(repository, name, '').then(
+    () => true,
+    (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
+  );
 
 export class Reserve {
   readonly #repository: Pick<WritableRepository, 'spaceForContent'>;

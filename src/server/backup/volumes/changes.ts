@@ -13,12 +13,12 @@
  * pruning removes.
  */
 
-import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
-import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { BackupSource } from '../write/source.ts';
 import {
   blockCopy,
@@ -35,7 +35,7 @@ export interface ChangesParts {
   readonly repository: RepositoryAccess;
   readonly reserve: Reserve;
   /** Whether content was skipped, so that the repository may lack blocks of any full capture. */
-  readonly hasBacklog: () => boolean;
+  readonly hasShortfall: () => boolean;
   /** See `PointWriter.copied`. */
   readonly copied: () => Promise<void>;
   readonly remove: (names: readonly string[]) => Promise<void>;
@@ -168,7 +168,7 @@ export class VolumeChanges {
     });
     if (this.#revisions.count > count || failed.length > 0) await captures.drop([]);
     if (unsavedBases.length > 0) await writePoint().then(this.#parts.copied);
-    for (const { id, disk } of this.#parts.hasBacklog() ? [] : unsavedBases) {
+    for (const { id, disk } of this.#parts.hasShortfall() ? [] : unsavedBases) {
       this.#saved.add(id);
       this.#asOf.set(disk, began);
     }
@@ -233,9 +233,11 @@ export class VolumeChanges {
         reserve.pause();
       });
       if (isCopied === undefined)
-        throw new BackupError('unavailable', `the repository has no space for the changes of ${capture.disk}`);
-      if (!isCopied)
-        throw new BackupError('damaged', `block ${index} of ${capture.disk} cannot be read`);
+        throw new BackupError(
+          'unavailable',
+          `the repository has no space for the changes of ${capture.disk}`,
+        );
+      if (!isCopied) throw new BackupError('damaged', `block ${index} of ${capture.disk} cannot be read`);
       this.#blocks += 1;
     });
     await repository.copy(manifestCopy(capture), manifest.bytes);

@@ -3,7 +3,7 @@
  */
 
 import type { Archive } from '../repository/archive.ts';
-import type { Backlog, Point } from '../repository/point.ts';
+import type { Shortfall, Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 
@@ -21,7 +21,7 @@ export interface BackupState {
     /** The first index of the journal's last segment. */
     readonly segment: number;
   };
-  readonly backlog?: Backlog;
+  readonly shortfall?: Shortfall;
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;
   /** See `VolumeChanges.oldest`. */
@@ -66,6 +66,8 @@ export interface Backup {
   wake(): void;
   /** Returns whether all commits to `sync` tables so far have become durable in the repository. */
   save(): Promise<boolean>;
+  /** Returns whether the repository accepts writes. */
+  probe(): Promise<boolean>;
   /** See `BackupView.isCompared`. */
   isCompared(): Promise<boolean>;
   /** See `BackupView.mayRemove`. */

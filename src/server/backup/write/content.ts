@@ -1,19 +1,18 @@
 /** Copies the content that the rows of a point or a snapshot name. */
 
-import { ignoreDamage } from '../errors.ts';
-import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
-import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
-import { listDisks } from '../../services/ec2/index.ts';
 import { open } from 'node:fs/promises';
 import { Gmac } from '../../../base/crypto/gcm.ts';
 import { EngineError } from '../../../keys/engine/protocol/messages.ts';
+import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { BucketError } from '../../platform/bucket/errors.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { FileRef } from '../../platform/database/table.ts';
+import { listDisks } from '../../services/ec2/index.ts';
 import { bucketTable, generationOf } from '../../services/s3/index.ts';
+import { ignoreDamage } from '../errors.ts';
 import { ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { pathWithin, readUpTo } from '../repository/folder.ts';
@@ -21,6 +20,7 @@ import type { ContentSummary } from '../repository/point.ts';
 import { isHole, offsetOf } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { BucketContent } from './bucket-content.ts';
 import { type Patiently, patienceOf } from './patience.ts';
@@ -79,7 +79,13 @@ export class ContentWriter {
   #lost = 0;
 
   /** Without a reserve, no content is skipped. */
-  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean, reserve?: Reserve) {
+  constructor(
+    repository: RepositoryAccess,
+    source: BackupSource,
+    name: string,
+    isLone: boolean,
+    reserve?: Reserve,
+  ) {
     this.#reserve = reserve;
     this.#patiently = patienceOf(repository, isLone);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
@@ -210,7 +216,10 @@ export class ContentWriter {
       const outcomes = await Promise.all(files.map((file) => this.#copyFile(file)));
       for (const [i, { ref, row, account = '' }] of files.entries())
         if (outcomes[i] === 'skipped') this.#skip(account, ref.sizes?.min ?? 0);
-        else await (outcomes[i] === 'copied' ? this.#index.add(['file', ref.path]) : this.#addLost(ref.path, row));
+        else
+          await (outcomes[i] === 'copied'
+            ? this.#index.add(['file', ref.path])
+            : this.#addLost(ref.path, row));
     }
   }
 
@@ -256,7 +265,9 @@ export class ContentWriter {
   }
 
   #accountsOfDisks(): Promise<ReadonlyMap<string, string>> {
-    this.#diskAccounts ??= listDisks(this.#source.rows).then((disks) => new Map(disks.map(({ id, account }) => [id, account])));
+    this.#diskAccounts ??= listDisks(this.#source.rows).then(
+      (disks) => new Map(disks.map(({ id, account }) => [id, account])),
+    );
     return this.#diskAccounts;
   }
 

@@ -9,7 +9,6 @@
  * The timer then opens a new one, which catches up.
  */
 
-import { isRefusedWrite } from '../repository/reserve.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -25,6 +24,7 @@ import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
+import { isRefusedWrite } from '../repository/reserve.ts';
 import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
 import { drainingWriter } from './drain.ts';
 import type { BackupSession, SessionParts } from './session.ts';
@@ -107,7 +107,7 @@ export class ContinuousBackup implements Backup {
           segment: point.journal.last.first,
         },
       }),
-      ...(session?.writer.backlog.current && { backlog: session.writer.backlog.current }),
+      ...(session?.writer.shortfall.current && { shortfall: session.writer.shortfall.current }),
       incomplete: session?.writer.incomplete ?? 0,
       ...(session && { volumes: session.volumes.oldest }),
     };
@@ -143,10 +143,7 @@ export class ContinuousBackup implements Backup {
     return this.#stopPolling !== undefined && !this.isDown && !this.#isStopped && !this.#parts.isClosed();
   }
 
-  /**
-   * Starts writing. Resolves when the repository has been compared with the server, or has proved
-   * unavailable.
-   */
+  /** Starts writing. Resolves when the repository was compared with the server, or proved unavailable. */
   async start(): Promise<void> {
     this.#stopPolling ??= repeat(POLL_MS, () => this.#tick());
     await this.#wait(() => this.#open());
@@ -214,16 +211,13 @@ export class ContinuousBackup implements Backup {
     return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
   }
 
-  /** See `BackupSession.maintain`. */
+  /** See `BackupSession.maintain`. If the repository refuses a write, it frees space and tries again. */
   maintain(now: boolean, allowsIncomplete = false): Promise<void> {
     const writePoint = (withSnapshot: boolean): Promise<void> => {
       this.#wantsSnapshot ||= withSnapshot;
       return this.#writePoint();
     };
-    const run = async (): Promise<void> => {
-      await this.#writePoint();
-      await (await this.#open()).maintain(writePoint, now, allowsIncomplete);
-    };
+    const run = () => this.#writePoint().then(async () => (await this.#open()).maintain(writePoint, now, allowsIncomplete));
     return this.#maintenance.run(async () => {
       try {
         await run().catch(async (error: unknown) => {
@@ -249,10 +243,7 @@ export class ContinuousBackup implements Backup {
     });
   }
 
-  /**
-   * Retries soon, because only a successful run ends the alert, and a brief outage should not cause a long
-   * one.
-   */
+  /** Retries soon, because only a successful run ends the alert, which a brief outage should not prolong. */
   #retryMaintenance(): void {
     this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
     this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
@@ -271,7 +262,10 @@ export class ContinuousBackup implements Backup {
     const now = performance.now();
     if (now >= this.#nextPoint) {
       this.#nextPoint = now + POINT_EVERY_MS;
-      this.#writePoint().then(() => this.#catchUp()).catch(() => undefined);
+      this.#writePoint().catch(() => undefined);
+      void this.#session?.canCatchUp().then((isDue) => {
+ if (isDue) this.#nextMaintenance = 0;
+ });
     }
     if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
@@ -281,10 +275,6 @@ export class ContinuousBackup implements Backup {
       this.#lastCapture = now;
       void this.#captureVolumes();
     }
-  }
-
-  async #catchUp(): Promise<void> {
-    if (this.#session?.writer.incomplete === 0 && (await this.#session.canCatchUp())) this.#nextMaintenance = 0;
   }
 
   async #captureVolumes(): Promise<void> {

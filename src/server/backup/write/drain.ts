@@ -3,7 +3,7 @@
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
-import { backlogText, type Point } from '../repository/point.ts';
+import { shortfallText, type Point } from '../repository/point.ts';
 import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 
@@ -96,7 +96,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
           writeWithContent(session).then(() => Promise.reject(error)),
         );
         const point = await writeWithContent(session);
-        if (point.backlog) return { point, lost: `the repository lacks ${backlogText(point.backlog)}` };
+        if (point.shortfall) return { point, lost: `the repository lacks ${shortfallText(point.shortfall)}` };
         return { point, lost: session.lacksContent() ? LOST : undefined };
       }),
     writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),

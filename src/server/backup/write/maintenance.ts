@@ -2,22 +2,22 @@
  * The upkeep of a repository during a session: it takes the snapshots that are due, and prunes old points.
  */
 
-import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
-import { removeSuperseded } from './superseded.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore } from '../record.ts';
-import { backlogText, isComplete, type Point } from '../repository/point.ts';
+import { shortfallText, isComplete, type Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { firstRetained, listNumbered, pointNumberOf } from '../repository/repository.ts';
+import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, type Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
+import { removeSuperseded } from './superseded.ts';
 
 /** What a session knows about its repository. It changes as points are written. */
 export interface SessionState {
@@ -83,7 +83,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   const last = state.snapshots.at(-1);
   let interval = last?.lost === 0 && !state.hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
   // A snapshot that cannot be complete would only use up the reserve.
-  if (writer.backlog.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
+  if (writer.shortfall.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
   const isDue = await isSnapshotDue(parts, last, interval);
   await captureVolumes(parts, writePoint, isDue);
   if (isDue) await takeSnapshot(parts, writePoint);
@@ -94,19 +94,19 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
 }
 
 /**
- * Returns whether a snapshot could copy the skipped content. The backlog may include overwritten content, so
+ * Returns whether a snapshot could copy the skipped content. The shortfall may include overwritten content, so
  * `mayGuess` allows an attempt each hour even if it does not fit.
  */
 export async function canCatchUp(
   { writer, reserve, source, state }: MaintenanceParts,
   mayGuess: boolean,
 ): Promise<boolean> {
-  const backlog = writer.backlog.current;
-  if (backlog === undefined) return false;
+  const shortfall = writer.shortfall.current;
+  if (shortfall === undefined) return false;
   const space = await reserve.available();
   const last = state.snapshots.at(-1);
   const forSnapshot = 2 * (last?.size ?? 0);
-  const bytes = Object.values(backlog.bytes).reduce((sum, each) => sum + each, 0);
+  const bytes = Object.values(shortfall.bytes).reduce((sum, each) => sum + each, 0);
   const age = Math.abs(source.clock.now() - (last?.time ?? 0));
   // An attempt that has just failed is not repeated at once, because each one stores all rows.
   if (last?.skipped && age < RETRY_CATCH_UP_MS) return false;
@@ -119,12 +119,12 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   const last = state.snapshots.at(-1);
   let unread: readonly string[] = [];
   for (let attempts = 0; attempts < MAX_ATTEMPTS; attempts++) {
-    const wasBehind = writer.backlog.current !== undefined;
+    const wasBehind = writer.shortfall.current !== undefined;
     if (wasBehind) await freeSpace(parts, true, allowsIncomplete).then(() => reserve.resume());
     unread = await captureVolumes(parts, writePoint, true);
     await takeSnapshot(parts, writePoint);
     // Volumes are not renewed while content is behind, so they need another snapshot after a catch-up.
-    if (writer.backlog.current ? wasBehind : !wasBehind || unread.length === 0) break;
+    if (writer.shortfall.current ? wasBehind : !wasBehind || unread.length === 0) break;
   }
   const newest = state.snapshots.at(-1);
   if (newest === undefined || newest.id === last?.id || (newest.lost !== 0 && !allowsIncomplete))
@@ -132,7 +132,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   if (newest.skipped && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `a new snapshot lacks ${backlogText({ since: newest.time, bytes: newest.skipped })}. ` +
+      `a new snapshot lacks ${shortfallText({ since: newest.time, bytes: newest.skipped })}. ` +
         `Add space, or give up the last point that has all its content with ${ALLOW_INCOMPLETE}`,
     );
   if (unread.length > 0 && !allowsIncomplete)
@@ -206,12 +206,12 @@ async function captureVolumes(
 ): Promise<readonly string[]> {
   // Earlier captures must stay while the repository may lack blocks of their replacements.
   const keepAll = async () => [...new Set((await source.captures.list()).map(({ disk }) => disk))];
-  if (writer.backlog.current) return keepAll();
+  if (writer.shortfall.current) return keepAll();
   const { obsolete, failed } = await source.captures.take(withSnapshot);
   if (obsolete.length > 0) {
     await writePoint(false);
     await writer.copied();
-    if (writer.backlog.current) return keepAll();
+    if (writer.shortfall.current) return keepAll();
   }
   return [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
 }

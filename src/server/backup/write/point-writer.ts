@@ -10,8 +10,7 @@
  * crash.
  */
 
-import { BacklogCounter } from './backlog.ts';
-import type { Reserve } from '../repository/reserve.ts';
+import { takeRemoteImages } from './remote-images.ts';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -24,7 +23,9 @@ import type { ContentSummary, Point } from '../repository/point.ts';
 import { outlineOf, withPending } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
+import type { Reserve } from '../repository/reserve.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
+import { ShortfallCounter } from './shortfall.ts';
 import { ContentWriter, writeContent } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
@@ -37,7 +38,6 @@ const MAX_KEPT_ROWS = 50_000;
 const IDLE_MS = 60_000;
 const IDLE_CHANGES = 1000;
 const MAX_CUTS = 5;
-const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
 
 export interface PointWriterParts {
   readonly source: BackupSource;
@@ -56,7 +56,7 @@ export interface PointWriterParts {
 
 export class PointWriter {
   head: Archive<Point> | undefined;
-  readonly backlog: BacklogCounter;
+  readonly shortfall: ShortfallCounter;
   readonly #parts: PointWriterParts;
   /** See `Point.pending`. */
   readonly #pending: Set<string>;
@@ -69,7 +69,7 @@ export class PointWriter {
     this.#parts = parts;
     this.head = parts.head;
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
-    this.backlog = new BacklogCounter(this.#headOfThisSeal());
+    this.shortfall = new ShortfallCounter(this.#headOfThisSeal());
   }
 
   /** A point of an earlier seal cannot be authenticated, so nothing is built on its content. */
@@ -223,7 +223,7 @@ export class PointWriter {
         images.every((image) => known.includes(image)) ||
         cuts === MAX_CUTS
       ) {
-        const remote = await this.#takeRemoteImages(number);
+        const remote = this.#parts.isLone ? [] : await takeRemoteImages(source, repository, this.head?.summary, number);
         const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
         return {
           ...instant,
@@ -241,23 +241,6 @@ export class PointWriter {
       known = images;
       await this.#release(instant.cut);
     }
-  }
-
-  /**
-   * Copies the images of HSMs on other machines. A lone snapshot skips them: those HSMs survive the loss of
-   * the server, and a tenant could not restore from it.
-   */
-  async #takeRemoteImages(number: number): Promise<Point['clusters']> {
-    const { source, repository, isLone } = this.#parts;
-    if (isLone) return [];
-    // Keep these images across a rotation of the seal, because that of a lost machine cannot be made again.
-    // The head cannot be authenticated then, but the tenant's secrets authenticate each image.
-    const known = this.head?.summary.clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
-    return source.clusters.takeRemote(known ?? [], async (image, bytes) => {
-      const copy = numberedName('clusters', number, image.backupId);
-      await repository.copy(copy, bytes);
-      return { ...image, copy };
-    });
   }
 
   #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
@@ -301,7 +284,7 @@ export class PointWriter {
     return (
       state(point) === state(before) &&
       before.pending.length === this.#pending.size &&
-      before.backlog?.since === this.backlog.current?.since &&
+      before.shortfall?.since === this.shortfall.current?.since &&
       Math.abs(point.time - before.time) < IDLE_MS &&
       (point.position === before.position || (point.hasChanges && (await this.#hasOnlyHeartbeats(before))))
     );
@@ -340,7 +323,7 @@ export class PointWriter {
     if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
     await this.#checkNotReplaced(point);
-    const summary = withPending(point, this.#pending, this.backlog.current);
+    const summary = withPending(point, this.#pending, this.shortfall.current);
     this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
     // A missing point is normally detected through its successor. The newest has none, so record its number.
     await putFile(repository, endName(point.number), '');
@@ -353,7 +336,7 @@ export class PointWriter {
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
-    this.backlog.beginSnapshot(point);
+    this.shortfall.beginSnapshot(point);
     await writeRows(archive, source, instant, undefined);
     await this.#release(cut);
     await writeJournal(archive, instant);
@@ -368,10 +351,16 @@ export class PointWriter {
 
   async #copyContentOf(archive: Archive<Point>): Promise<void> {
     const { repository, source } = this.#parts;
-    await this.#copyContent(archive.name, archive.summary, () => readContentRows(repository, archive, source));
+    await this.#copyContent(archive.name, archive.summary, () =>
+      readContentRows(repository, archive, source),
+    );
   }
 
-  async #copyContent(of: string, point: Point, rows: () => Iterable<Row> | AsyncIterable<Row>): Promise<void> {
+  async #copyContent(
+    of: string,
+    point: Point,
+    rows: () => Iterable<Row> | AsyncIterable<Row>,
+  ): Promise<void> {
     const { repository, source, isLone, reserve } = this.#parts;
     const { content } = point;
     if (content === null) return;
@@ -380,7 +369,7 @@ export class PointWriter {
       (await repository.size(content)) === undefined
         ? await writeContent(create, rows, reserve)
         : (await openArchive<ContentSummary>(repository, content).catch(ignoreDamage))?.summary;
-    this.backlog.count(point, of === snapshotName(point), index?.skipped);
+    this.shortfall.count(point, of === snapshotName(point), index?.skipped);
     this.#pending.delete(of);
     if (index?.lost) this.#parts.lost?.();
   }

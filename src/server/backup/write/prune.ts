@@ -1,6 +1,5 @@
 /** Removes the points before a complete snapshot, and the files that only they need. */
 
-import { isRefusedWrite } from '../repository/reserve.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { changedPoints, ignoreDamage, missingFile } from '../errors.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
@@ -21,6 +20,7 @@ import {
   startName,
   withoutAlias,
 } from '../repository/repository.ts';
+import { putMarker } from '../repository/reserve.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
 import { openAuthentic } from './authentic.ts';
 import type { PointWriter } from './point-writer.ts';
@@ -109,12 +109,8 @@ export class Pruner {
     for (const name of own) await checkArchive(repository, name);
     for (const name of images) await readCopy(repository, name);
     await this.#checkCopies(kept, content);
-    const mark = () => putFile(repository, startName(kept.number), '');
     // If the marker does not fit, the removals make space for it.
-    const isMarked = await mark().then(
-      () => true,
-      (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
-    );
+    const isMarked = await putMarker(repository, startName(kept.number));
     await repository.removePointsBefore(kept);
     this.#used = new Set();
     try {
@@ -125,7 +121,7 @@ export class Pruner {
     } finally {
       this.#used = undefined;
     }
-    if (!isMarked) await mark();
+    if (!isMarked) await putFile(repository, startName(kept.number), '');
   }
 
   /**

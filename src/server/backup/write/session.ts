@@ -9,7 +9,6 @@
  * what the repository contains. After a failure that may be wrong, so continuous.ts opens a new session.
  */
 
-import { Reserve } from '../repository/reserve.ts';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
@@ -29,6 +28,7 @@ import {
   pointNumberOf,
   readIdentity,
 } from '../repository/repository.ts';
+import { Reserve } from '../repository/reserve.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
 import { isOfEarlierSeal, requireAuthentic } from './authentic.ts';
 import { canCatchUp, freeSpace, maintain, type SessionState, type WritePoint } from './maintenance.ts';
@@ -261,8 +261,9 @@ export async function openSession(
     snapshots: () => state.snapshots,
     lacksContent: () => state.hasLostContent || (state.snapshots.at(-1)?.lost ?? 0) > 0,
     probe: () => repository.probe(),
-    maintain: (writePoint, now, allowsIncomplete = false) => maintain(maintenance, writePoint, now, allowsIncomplete),
-    canCatchUp: () => canCatchUp(maintenance, false),
+    maintain: (writePoint, now, allowsIncomplete = false) =>
+      maintain(maintenance, writePoint, now, allowsIncomplete),
+    canCatchUp: async () => writer.incomplete === 0 && canCatchUp(maintenance, false).catch(() => false),
   };
 }
 
@@ -280,7 +281,15 @@ export async function freeFullRepository(
   const state = { snapshots: await listSnapshots(access, source), hasLostContent: false, isSuccessor: false };
   // This writer only checks that no other server has continued the repository.
   const unused = async () => undefined;
-  const writer = new PointWriter({ source, repository: access, id, head, isLone: false, announce: unused, failed: unused });
+  const writer = new PointWriter({
+    source,
+    repository: access,
+    id,
+    head,
+    isLone: false,
+    announce: unused,
+    failed: unused,
+  });
   await freeSpace({ ...parts, id, pruner, writer, state }, now, allowsIncomplete);
 }
 
@@ -332,7 +341,7 @@ function trackVolumes(
     source,
     repository,
     reserve,
-    hasBacklog: () => writer.backlog.current !== undefined,
+    hasShortfall: () => writer.shortfall.current !== undefined,
     copied: () => writer.copied(),
     async remove(names) {
       // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.

@@ -15,11 +15,10 @@ import {
   listNumbered,
   pointName,
   pointNumberOf,
-  putFile,
   snapshotName,
   thinnedName,
 } from '../repository/repository.ts';
-import { isRefusedWrite } from '../repository/reserve.ts';
+import { putMarker } from '../repository/reserve.ts';
 import { openAuthentic } from './authentic.ts';
 import type { BackupSource } from './source.ts';
 
@@ -35,7 +34,8 @@ async function followPoints(
   snapshot: Point,
   onlyComplete: boolean,
 ) {
-  const open = <Summary>(name: string) => openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
+  const open = <Summary>(name: string) =>
+    openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
   const places = new Map<string, readonly number[]>();
   let archive = await openAuthentic<Point>(repository, snapshotName(snapshot), source);
   for (;;) {
@@ -52,7 +52,8 @@ async function followPoints(
     const next = await open<Point>(pointName(archive.summary.number + 1));
     if (!next?.summary.hasChanges) break;
     const { content } = next.summary;
-    if (onlyComplete && content !== null && !isComplete((await open<ContentSummary>(content))?.summary)) break;
+    if (onlyComplete && content !== null && !isComplete((await open<ContentSummary>(content))?.summary))
+      break;
     archive = next;
   }
   return { number: archive.summary.number, needed: new Set(places.values().flatMap((each) => each)) };
@@ -88,13 +89,10 @@ export async function removeSuperseded(
   if (names.length === 0) return;
   await requireSoleWriter();
   // The marker should precede the removals. If it does not fit, it is tried again after each of them.
-  let isMarked = false;
-  const mark = async (): Promise<void> => {
-    isMarked ||= await putFile(repository, thinnedName(number), '').then(
-      () => true,
-      (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
-    );
-  };
-  await mark();
-  for (const name of names) await repository.removeUnique(name).then(mark);
+  const mark = () => putMarker(repository, thinnedName(number));
+  let isMarked = await mark();
+  for (const name of names) {
+ await repository.removeUnique(name);
+ if (!isMarked) isMarked = await mark();
+}
 }

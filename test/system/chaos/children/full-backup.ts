@@ -25,4 +25,6 @@ const behind = { lacking: await lacking(), losses: await restore('behind') };
 await assert.rejects(writeFile(join(disk, 'filler'), Buffer.alloc(2 ** 25)), { code: 'ENOSPC' });
 await site.operator('PruneBackup');
 await site.saved();
-console.log(JSON.stringify({ behind, pruned: { lacking: await lacking(), losses: await restore('pruned') } }));
+console.log(
+  JSON.stringify({ behind, pruned: { lacking: await lacking(), losses: await restore('pruned') } }),
+);

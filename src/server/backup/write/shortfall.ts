@@ -1,0 +1,47 @@
+/**
+ * Sums the content that was skipped for lack of space. Each point carries the sum, so it survives a restart.
+ * The content catches up with a snapshot, which names all content that is still needed.
+ */
+
+import type { Shortfall, BytesByAccount, Point } from '../repository/point.ts';
+
+/** A point names this many accounts, so that it stays small. */
+const MAX_ACCOUNTS = 10;
+const OTHERS = 'others';
+
+function add(shortfall: Shortfall | undefined, time: number, skipped?: BytesByAccount): Shortfall | undefined {
+  if (skipped === undefined) return shortfall;
+  const { [OTHERS]: others = 0, ...sums } = { ...shortfall?.bytes };
+  for (const [account, bytes] of Object.entries(skipped)) sums[account] = (sums[account] ?? 0) + bytes;
+  const named = Object.entries(sums).sort(([, a], [, b]) => b - a);
+  const rest = named.splice(MAX_ACCOUNTS).reduce((sum, [, bytes]) => sum + bytes, others);
+  return {
+    since: Math.min(shortfall?.since ?? time, time),
+    bytes: { ...Object.fromEntries(named), ...(rest > 0 && { [OTHERS]: rest }) },
+  };
+}
+
+export class ShortfallCounter {
+  current: Shortfall | undefined;
+  /** The number of the last snapshot that was begun, and what was skipped after it. */
+  #snapshot: { readonly number: number; later?: Shortfall | undefined } | undefined;
+
+  constructor(head: Point | undefined) {
+    this.current = head?.shortfall;
+  }
+
+  beginSnapshot({ number }: Point): void {
+    this.#snapshot = { number };
+  }
+
+  /** Counts the finished content of a point or a snapshot. That of a snapshot replaces all earlier counts. */
+  count({ number, time }: Point, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
+    const snapshot = this.#snapshot;
+    if (isSnapshot && snapshot?.number === number) {
+      this.current = add(snapshot.later, this.current?.since ?? time, skipped);
+      return;
+    }
+    this.current = add(this.current, time, skipped);
+    if (snapshot && number > snapshot.number) snapshot.later = add(snapshot.later, time, skipped);
+  }
+}
