@@ -37,7 +37,7 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
   const foot = [
     '',
     ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
-    ...clamp(wrapText(gapsText(report), width), 2),
+    ...clamp(wrapText(gapsText(report), width - 2), 2),
     `For evidence, remedies, prices and sources, ${page ? `open ${page}` : 'add --html FILE'}.`,
   ];
   return [...head, ...findingLines(report, width, MOST_LINES - head.length - foot.length), ...foot];
