@@ -3,7 +3,7 @@
  */
 
 import type { Archive } from '../repository/archive.ts';
-import type { Shortfall, Point } from '../repository/point.ts';
+import type { Point, Shortfall } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 

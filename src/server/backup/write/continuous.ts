@@ -217,7 +217,8 @@ export class ContinuousBackup implements Backup {
       this.#wantsSnapshot ||= withSnapshot;
       return this.#writePoint();
     };
-    const run = () => this.#writePoint().then(async () => (await this.#open()).maintain(writePoint, now, allowsIncomplete));
+    const run = () =>
+      this.#writePoint().then(async () => (await this.#open()).maintain(writePoint, now, allowsIncomplete));
     return this.#maintenance.run(async () => {
       try {
         await run().catch(async (error: unknown) => {
@@ -264,8 +265,8 @@ export class ContinuousBackup implements Backup {
       this.#nextPoint = now + POINT_EVERY_MS;
       this.#writePoint().catch(() => undefined);
       void this.#session?.canCatchUp().then((isDue) => {
- if (isDue) this.#nextMaintenance = 0;
- });
+        if (isDue) this.#nextMaintenance = 0;
+      });
     }
     if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;

@@ -3,7 +3,7 @@
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
-import { shortfallText, type Point } from '../repository/point.ts';
+import { type Point, shortfallText } from '../repository/point.ts';
 import type { BackupWriter } from './backup.ts';
 import type { BackupSession } from './session.ts';
 

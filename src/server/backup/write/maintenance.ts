@@ -8,7 +8,7 @@ import { printable } from '../../../base/text/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore } from '../record.ts';
-import { shortfallText, isComplete, type Point } from '../repository/point.ts';
+import { isComplete, type Point, shortfallText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { firstRetained, listNumbered, pointNumberOf } from '../repository/repository.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
@@ -94,7 +94,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
 }
 
 /**
- * Returns whether a snapshot could copy the skipped content. The shortfall may include overwritten content, so
+ * Returns whether a snapshot could copy the skipped content. The count may include overwritten content, so
  * `mayGuess` allows an attempt each hour even if it does not fit.
  */
 export async function canCatchUp(

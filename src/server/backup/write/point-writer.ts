@@ -10,7 +10,6 @@
  * crash.
  */
 
-import { takeRemoteImages } from './remote-images.ts';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -25,8 +24,9 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import type { Reserve } from '../repository/reserve.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
-import { ShortfallCounter } from './shortfall.ts';
 import { ContentWriter, writeContent } from './content.ts';
+import { takeRemoteImages } from './remote-images.ts';
+import { ShortfallCounter } from './shortfall.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments } from './stale-segments.ts';
@@ -223,7 +223,9 @@ export class PointWriter {
         images.every((image) => known.includes(image)) ||
         cuts === MAX_CUTS
       ) {
-        const remote = this.#parts.isLone ? [] : await takeRemoteImages(source, repository, this.head?.summary, number);
+        const remote = this.#parts.isLone
+          ? []
+          : await takeRemoteImages(source, repository, this.head?.summary, number);
         const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
         return {
           ...instant,

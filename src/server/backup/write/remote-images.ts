@@ -9,7 +9,12 @@ const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
  * Copies the images of HSMs on other machines for the point `number`. A lone snapshot skips them: those HSMs
  * survive the loss of the server, and a tenant could not restore from it.
  */
-export function takeRemoteImages(source: BackupSource, repository: RepositoryAccess, head: Point | undefined, number: number): Promise<Point['clusters']> {
+export function takeRemoteImages(
+  source: BackupSource,
+  repository: RepositoryAccess,
+  head: Point | undefined,
+  number: number,
+): Promise<Point['clusters']> {
   // Keep these images across a rotation of the seal, because that of a lost machine cannot be made again.
   // The head cannot be authenticated then, but the tenant's secrets authenticate each image.
   const known = head?.clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));

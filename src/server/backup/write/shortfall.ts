@@ -3,13 +3,17 @@
  * The content catches up with a snapshot, which names all content that is still needed.
  */
 
-import type { Shortfall, BytesByAccount, Point } from '../repository/point.ts';
+import type { BytesByAccount, Point, Shortfall } from '../repository/point.ts';
 
 /** A point names this many accounts, so that it stays small. */
 const MAX_ACCOUNTS = 10;
 const OTHERS = 'others';
 
-function add(shortfall: Shortfall | undefined, time: number, skipped?: BytesByAccount): Shortfall | undefined {
+function add(
+  shortfall: Shortfall | undefined,
+  time: number,
+  skipped?: BytesByAccount,
+): Shortfall | undefined {
   if (skipped === undefined) return shortfall;
   const { [OTHERS]: others = 0, ...sums } = { ...shortfall?.bytes };
   for (const [account, bytes] of Object.entries(skipped)) sums[account] = (sums[account] ?? 0) + bytes;

@@ -56,7 +56,7 @@ async function followPoints(
       break;
     archive = next;
   }
-  return { number: archive.summary.number, needed: new Set(places.values().flatMap((each) => each)) };
+  return { number: archive.summary.number, needed: new Set([...places.values()].flat()) };
 }
 
 /** Keeps the content of the last complete point after `snapshot`, or without `onlyComplete` of the newest. */
@@ -92,7 +92,7 @@ export async function removeSuperseded(
   const mark = () => putMarker(repository, thinnedName(number));
   let isMarked = await mark();
   for (const name of names) {
- await repository.removeUnique(name);
- if (!isMarked) isMarked = await mark();
-}
+    await repository.removeUnique(name);
+    if (!isMarked) isMarked = await mark();
+  }
 }
