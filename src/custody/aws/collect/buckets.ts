@@ -1,6 +1,6 @@
 /** Examines S3 buckets. One call lists those of all Regions, and each bucket is then examined in its own. */
 import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
-import { type Opening, policyOpenings, toAccounts, toEverybody, toParty } from './outsiders.ts';
+import { type Opening, policyOpenings, restrictPublic, toAccounts, toEverybody, toParty } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
 const s3 = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);
@@ -58,7 +58,8 @@ const bucketKind = (buckets: readonly { Name: string | undefined }[], own: OwnBu
     openings: async (_, bucket) => [...(await byPolicyOrAcl(bucket)), ...(await byReplication(bucket, own))],
   });
 
-async function byPolicyOrAcl({ name: Bucket, arn, scope }: Named): Promise<readonly Opening[]> {
+async function byPolicyOrAcl(bucket: Named): Promise<readonly Opening[]> {
+  const { name: Bucket, arn, scope } = bucket;
   const { Policy } = (await scope.call('s3:GetBucketPolicy', { Bucket })) ?? {};
   const { Owner, Grants } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
   scope.require(Grants, "A bucket's ACL");
@@ -72,18 +73,28 @@ async function byPolicyOrAcl({ name: Bucket, arn, scope }: Named): Promise<reado
     if (/\/(?:All|Authenticated)Users$/.test(URI)) return toEverybody(by);
     return ID && ID !== Owner?.ID ? toParty(`the canonical user ${ID}`, by) : [];
   });
-  if (![...byPolicy, ...byAcl].some(({ isPublic }) => isPublic)) return [...byPolicy, ...byAcl];
-  const block =
-    (await scope.call('s3:GetPublicAccessBlock', { Bucket }))?.PublicAccessBlockConfiguration ?? {};
-  // The way stays a finding, because it opens as soon as the block is lifted.
-  const blocked = (isBlocked: boolean | undefined) => (opening: Opening) =>
-    isBlocked && opening.isPublic && !opening.doubt
-      ? { ...opening, doubt: 'if the block on public access is lifted' }
-      : opening;
+  const ignoresAcls = byAcl.some(({ isPublic }) => isPublic) && (await isBlocked('IgnorePublicAcls', bucket));
+  const restrictsPolicy =
+    byPolicy.some(({ isPublic }) => isPublic) && (await isBlocked('RestrictPublicBuckets', bucket));
   return [
-    ...byPolicy.map(blocked(block.RestrictPublicBuckets)),
-    ...byAcl.map(blocked(block.IgnorePublicAcls)),
+    ...(restrictsPolicy ? restrictPublic(byPolicy) : byPolicy),
+    ...byAcl.filter(({ isPublic }) => !(isPublic && ignoresAcls)),
   ];
+}
+
+/**
+ * Whether a setting of Block Public Access is on for the bucket or for its account. The other two settings
+ * only refuse new policies and ACLs. A setting that cannot be read counts as off.
+ */
+async function isBlocked(
+  setting: 'IgnorePublicAcls' | 'RestrictPublicBuckets',
+  { name: Bucket, scope }: Named,
+): Promise<boolean> {
+  const ofBucket = await scope.call('s3:GetPublicAccessBlock', { Bucket });
+  if (ofBucket?.PublicAccessBlockConfiguration?.[setting]) return true;
+  const { id: AccountId, home } = scope.account;
+  const ofAccount = await scope.about(undefined, home).call('s3control:GetPublicAccessBlock', { AccountId });
+  return ofAccount?.PublicAccessBlockConfiguration?.[setting] ?? false;
 }
 
 async function byReplication({ name, scope }: Named, own: OwnBuckets): Promise<readonly Opening[]> {

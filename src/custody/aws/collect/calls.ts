@@ -43,6 +43,9 @@ const byMarker = ['Marker', 'Marker'] as const;
 const byNextMarker = ['Marker', 'NextMarker'] as const;
 
 const policy = { Policy: text } as const;
+const publicAccessBlock = {
+  PublicAccessBlockConfiguration: { IgnorePublicAcls: flag, RestrictPublicBuckets: flag },
+} as const;
 const rdsStorage = { StorageEncryptionType: text, KmsKeyId: text } as const;
 const rdsAttributes = [{ AttributeName: text, AttributeValues: [text] }] as const;
 
@@ -165,7 +168,13 @@ export const calls = {
     topic: 'access',
     action: 's3:GetBucketPublicAccessBlock',
     absent: 'NoSuchPublicAccessBlockConfiguration',
-    keep: { PublicAccessBlockConfiguration: { IgnorePublicAcls: flag, RestrictPublicBuckets: flag } },
+    keep: publicAccessBlock,
+  },
+  's3control:GetPublicAccessBlock': {
+    topic: 'access',
+    action: 's3:GetAccountPublicAccessBlock',
+    absent: 'NoSuchPublicAccessBlockConfiguration',
+    keep: publicAccessBlock,
   },
   's3:GetBucketReplication': {
     topic: 'access',
@@ -262,7 +271,7 @@ export const calls = {
   'sqs:ListQueues': { topic: 'data', mayBeEmpty: true, pages: byToken, keep: { QueueUrls: [text] } },
   'sqs:GetQueueAttributes': {
     topic: 'data',
-    keep: { Attributes: { KmsMasterKeyId: text, SqsManagedSseEnabled: text, ...policy } },
+    keep: { Attributes: { KmsMasterKeyId: text, ...policy } },
   },
   'sns:ListTopics': { topic: 'data', pages: byToken, keep: { Topics: [{ TopicArn: text }] } },
   'sns:GetTopicAttributes': { topic: 'data', keep: { Attributes: { KmsMasterKeyId: text, ...policy } } },

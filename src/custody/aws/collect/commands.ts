@@ -20,6 +20,7 @@ import * as es from '@aws-sdk/client-opensearch';
 import * as rds from '@aws-sdk/client-rds';
 import * as redshift from '@aws-sdk/client-redshift';
 import * as s3 from '@aws-sdk/client-s3';
+import * as s3control from '@aws-sdk/client-s3-control';
 import * as secretsmanager from '@aws-sdk/client-secrets-manager';
 import * as sns from '@aws-sdk/client-sns';
 import * as sqs from '@aws-sdk/client-sqs';
@@ -44,6 +45,7 @@ export const clients = {
   rds: rds.RDSClient,
   redshift: redshift.RedshiftClient,
   s3: s3.S3Client,
+  s3control: s3control.S3ControlClient,
   secretsmanager: secretsmanager.SecretsManagerClient,
   sns: sns.SNSClient,
   sqs: sqs.SQSClient,
@@ -102,6 +104,7 @@ export const commands = {
   's3:GetBucketAcl': s3.GetBucketAclCommand,
   's3:GetPublicAccessBlock': s3.GetPublicAccessBlockCommand,
   's3:GetBucketReplication': s3.GetBucketReplicationCommand,
+  's3control:GetPublicAccessBlock': s3control.GetPublicAccessBlockCommand,
   'secretsmanager:ListSecrets': secretsmanager.ListSecretsCommand,
   'secretsmanager:ListSecretVersionIds': secretsmanager.ListSecretVersionIdsCommand,
   'secretsmanager:GetResourcePolicy': secretsmanager.GetResourcePolicyCommand,

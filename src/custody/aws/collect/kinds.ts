@@ -142,7 +142,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     name: (parameter) => parameter.Name,
     arn: (name, scope) => scope.arn('ssm', `parameter/${name.replace(/^\//, '')}`),
     key: ({ Type, KeyId }) =>
-      byType(Type, { String: 'none', StringList: 'none', SecureString: keyOr(KeyId, 'unknown') }),
+      byType(Type, { String: 'aws-owned', StringList: 'aws-owned', SecureString: keyOr(KeyId, 'unknown') }),
   }),
   defineKind({
     kind: 'SQS queue',
@@ -152,8 +152,9 @@ export const regionalKinds: readonly ExamineKind[] = [
     name: (url) => url.split('/').at(-1),
     arn: arnOf('sqs', ''),
     async key(url, { scope }) {
-      const { KmsMasterKeyId, SqsManagedSseEnabled } = (await queueAttributes(scope, url)) ?? {};
-      return keyOr(KmsMasterKeyId, byType(SqsManagedSseEnabled, { true: 'aws-owned', false: 'none' }));
+      const attributes = await queueAttributes(scope, url);
+      // Even without SSE-SQS, AWS encrypts the disks of a queue, as it does those of a topic.
+      return attributes && keyOr(attributes.KmsMasterKeyId, 'aws-owned');
     },
     openings: async (url, queue) =>
       byPolicy(queue, (await queueAttributes(queue.scope, url))?.Policy, 'sqs:ReceiveMessage'),
@@ -165,7 +166,7 @@ export const regionalKinds: readonly ExamineKind[] = [
     arn: arnOf('sns', ''),
     async key(_, topic) {
       const attributes = await topicAttributes(topic);
-      return attributes && keyOr(attributes.KmsMasterKeyId, 'none');
+      return attributes && keyOr(attributes.KmsMasterKeyId, 'aws-owned');
     },
     async openings(_, topic) {
       const policy = (await topicAttributes(topic))?.Policy;

@@ -7,6 +7,8 @@
  * - An Allow that cannot be parsed may let everybody in.
  * - A Deny that cannot be parsed is ignored.
  * - Every condition may hold, unless it names accounts.
+ *
+ * A way in is public only if it is not limited to fixed callers or networks (policy/public.ts).
  */
 import type { AccountId } from '../../../base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../../base/scheduling/step-budget.ts';
@@ -14,13 +16,13 @@ import { isObject } from '../../../base/text/json.ts';
 import { bounds, type CallerSet, OPEN } from '../../../policy/bounds.ts';
 import { compileActions, compilePolicy } from '../../../policy/compile.ts';
 import { type Condition, PolicyError, readPolicy, type Statement } from '../../../policy/document.ts';
-import { limitsClaim } from '../../../policy/open-trust.ts';
+import { admitsOnlyFixed, exemptsOnlyFixed, isPublicStatement, namesEverybody } from '../../../policy/public.ts';
 import { parseJson } from './fields.ts';
 import type { Scope } from './scope.ts';
 
 /** A way in for somebody outside the examined accounts. */
 export interface Opening {
-  /** Whether it has no limit to named accounts. */
+  /** Whether it has no limit to fixed callers or networks. */
   readonly isPublic: boolean;
   /** A phrase such as `everybody` or `account 111122223333`. */
   readonly to: string;
@@ -28,6 +30,8 @@ export interface Opening {
   readonly by: string;
   /** If this is set, the way may be closed. It is a phrase such as `depending on aws:SourceIp`. */
   readonly doubt?: string;
+  /** Set if a service of AWS makes the calls. S3's block on public access never stops those. */
+  readonly isThroughService?: true;
 }
 
 export const toEverybody = (by: string, doubt?: string): Opening => ({
@@ -74,6 +78,20 @@ export interface Guarded {
 }
 
 const BY_POLICY = 'its policy';
+const NOT_UNDERSTOOD = 'which has a statement that is not understood';
+
+/**
+ * Returns the openings of a bucket's policy that remain under RestrictPublicBuckets. If the policy is public,
+ * S3 lets in only its own services and the owner's account, so even named accounts lose their access.
+ */
+export function restrictPublic(openings: readonly Opening[]): readonly Opening[] {
+  if (openings.some(({ isPublic, doubt }) => isPublic && !doubt))
+    return openings.filter(({ isThroughService }) => isThroughService);
+  return openings.flatMap((opening) => {
+    if (opening.doubt === NOT_UNDERSTOOD) return toParty('other accounts', BY_POLICY, NOT_UNDERSTOOD);
+    return opening.isPublic ? [] : opening;
+  });
+}
 
 /** Returns the ways in which a resource policy, key policy or trust policy may let outsiders in. */
 export function policyOpenings(scope: Scope, text: string | undefined, guarded: Guarded): readonly Opening[] {
@@ -92,7 +110,7 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
-    ...(isUnderstood ? [] : [toEverybody(BY_POLICY, 'which has a statement that is not understood')]),
+    ...(isUnderstood ? [] : [toEverybody(BY_POLICY, NOT_UNDERSTOOD)]),
   ];
 }
 
@@ -145,51 +163,81 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
 const STRANGER = 'any-stranger';
 
 /** Returns the openings for strangers, and for each other account that the statements name. */
-function callerOpenings(
-  scope: Scope,
-  statements: readonly Statement[],
-  { arn, actions }: Guarded,
-): readonly Opening[] {
+function callerOpenings(scope: Scope, statements: readonly Statement[], guarded: Guarded): readonly Opening[] {
   const allows = statements.filter(({ effect }) => effect === 'Allow');
   const principals = allows.flatMap(({ principal }) => principal?.values.map(({ name }) => name) ?? []);
   // Most policies name only their own account, and compiling them would dominate the run time.
-  if (!allows.some(namesAnybody) && otherAccounts(scope, principals).length === 0) return [];
+  if (!allows.some(namesEverybody) && otherAccounts(scope, principals).length === 0) return [];
+  const reachOf = compileReach(scope, statements, guarded);
+  const named = statements.flatMap(({ principal, conditions }) => [
+    ...(principal?.values ?? []).map(({ name }) => name),
+    ...conditions.flatMap(({ values }) => values),
+  ]);
+  const others = otherAccounts(scope, named).flatMap((account) => {
+    const reach = reachOf(account);
+    return reach ? toParty(`account ${account}`, BY_POLICY, reach.doubt) : [];
+  });
+
+  const stranger = reachOf(STRANGER);
+  if (!stranger) return others;
+  const everybody = compileReach(scope, forThePublic(statements), guarded)(STRANGER);
+  const open = allows.filter(namesEverybody);
+  const fixed = open.every(needsOrganization) ? 'the accounts of an organization' : 'certain callers';
+  const hasLimitedWay = !everybody || !open.every(isPublicStatement);
+  return [
+    ...(everybody ? [toEverybody(BY_POLICY, everybody.doubt)] : []),
+    ...(hasLimitedWay ? [toParty(fixed, BY_POLICY, stranger.doubt)] : []),
+    ...others,
+  ];
+}
+
+/**
+ * Returns the statements as they apply to somebody who is none of the fixed callers, and in none of the fixed
+ * networks. A Deny of all but one VPC then limits a policy just as a condition of its Allow would.
+ */
+const forThePublic = (statements: readonly Statement[]): readonly Statement[] =>
+  statements
+    .filter(({ conditions }) => !conditions.some(admitsOnlyFixed))
+    .map((each) => ({ ...each, conditions: each.conditions.filter((one) => !exemptsOnlyFixed(one)) }));
+
+/** Anybody can send such a request, so a policy that allows it is open without doubt. */
+const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
+  ['aws:securetransport', ['true']],
+  ['s3:tlsversion', ['1.3']],
+  ['s3:signatureversion', ['AWS4-HMAC-SHA256']],
+  ['s3:signatureage', ['0']],
+  ['s3:authtype', ['REST-HEADER']],
+]);
+
+/** Returns a function that tells whether the principals of an account get in. Undefined means never. */
+function compileReach(
+  scope: Scope,
+  statements: readonly Statement[],
+  { arn, actions }: Guarded,
+): (account: string) => Pick<Opening, 'doubt'> | undefined {
   const policy = compilePolicy({ variables: true, statements }, BY_POLICY);
   const subject = { resourceAccount: scope.account.id as AccountId, policyIsRequired: true };
-  const openTo = (account: string, opening: (doubt?: string) => Opening): readonly Opening[] => {
-    const set = { callers: callersOf(account), resource: arn, isPrefix: arn.endsWith('/') };
-    const allowed = actions
-      .map((action) => bounds({ ...set, action }, subject, { resource: policy }))
-      .filter((each) => each.allowed !== 'never');
-    if (allowed.length === 0) return [];
-    if (allowed.some(({ conditions }) => conditions.length === 0)) return [opening()];
+  const allowedFor = (callers: CallerSet) =>
+    actions
+      .map((action) =>
+        bounds({ callers, action, resource: arn, isPrefix: arn.endsWith('/') }, subject, { resource: policy }),
+      )
+      .filter(({ allowed }) => allowed !== 'never');
+  return (account) => {
+    const any = allowedFor(callersOf(account));
+    if (any.length === 0) return undefined;
+    const ordinary = allowedFor({ ...callersOf(account), keys: (key) => ordinaryRequest.get(key) ?? OPEN });
+    if (ordinary.some(({ conditions }) => conditions.length === 0)) return {};
     // The values of conditions are not shown, because some are secrets, such as an external id.
-    const open = allowed.flatMap(({ conditions }) => conditions).join();
+    const open = (ordinary.length > 0 ? ordinary : any).flatMap(({ conditions }) => conditions).join();
     const keys = new Set(
       statements
         .flatMap(({ conditions }) => conditions.map(({ key }) => key))
         .filter((key) => open.includes(key)),
     );
-    return [opening(`depending on ${[...keys].join(', ') || 'a Deny'}`)];
+    return { doubt: `depending on ${[...keys].join(', ') || 'a Deny'}` };
   };
-  const strangers = openTo(STRANGER, (doubt) =>
-    allows.filter(namesAnybody).every(needsOrganization)
-      ? toParty('the accounts of an organization', BY_POLICY, doubt)
-      : toEverybody(BY_POLICY, doubt),
-  );
-
-  const named = statements.flatMap(({ principal, conditions }) => [
-    ...(principal?.values ?? []).map(({ name }) => name),
-    ...conditions.flatMap(({ values }) => values),
-  ]);
-  const others = otherAccounts(scope, named).flatMap((account) =>
-    openTo(account, (doubt) => toParty(`account ${account}`, BY_POLICY, doubt)),
-  );
-  return [...strangers, ...others];
 }
-
-const namesAnybody = ({ principal }: Statement): boolean =>
-  principal !== undefined && (principal.not || principal.values.some(({ name }) => name === '*'));
 
 const needsOrganization = ({ conditions }: Statement): boolean =>
   conditions.some(
@@ -221,8 +269,9 @@ const callersOf = (account: string): CallerSet => ({
  * Returns the outsiders that come through a service or an identity provider, and not with an account of their
  * own.
  */
-function delegatedOpenings(scope: Scope, { principal, conditions }: Statement): readonly Opening[] {
-  return (principal?.values ?? []).flatMap(({ kind, name }) => {
+function delegatedOpenings(scope: Scope, statement: Statement): readonly Opening[] {
+  const { principal, conditions } = statement;
+  return (principal?.values ?? []).flatMap(({ kind, name }): readonly Opening[] => {
     if (kind === 'CanonicalUser')
       return [toParty(`the canonical user ${name}`, BY_POLICY, 'unless it is yours')];
     if (kind === 'Service') {
@@ -231,14 +280,26 @@ function delegatedOpenings(scope: Scope, { principal, conditions }: Statement): 
         name === CLOUDFRONT
           ? [toParty('the viewers of CloudFront', BY_POLICY, 'depending on the distribution')]
           : [];
-      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers];
+      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers].map((opening) => ({ ...opening, isThroughService: true }));
     }
     if (kind !== 'Federated' || name.includes(':saml-provider/')) return [];
     const issuer = name.split(':oidc-provider/').at(-1) ?? name;
-    if (!conditions.some(limitsClaim)) return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
+    if (isPublicStatement(statement) && !needsSignInToPool(conditions)) return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
     // An issuer of EKS serves one cluster, whose workloads get their roles in this way.
     return issuer.startsWith('oidc.eks.')
       ? []
       : [toParty(`certain users of ${issuer}`, BY_POLICY, 'unless they are yours')];
   });
+}
+
+/** Cognito's audience is one identity pool, and `authenticated` excludes the guests of that pool. */
+function needsSignInToPool(conditions: readonly Condition[]): boolean {
+  const requires = (claim: string, form: RegExp) =>
+    conditions.some(
+      ({ operator, key, values }) =>
+        /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
+        key === `cognito-identity.amazonaws.com:${claim}` &&
+        values.every((value) => form.test(value)),
+    );
+  return requires('aud', /^[\w:-]+$/) && requires('amr', /^authenticated$/);
 }

@@ -3,8 +3,13 @@
  * server.
  *
  * Each kind gets two levels. The first assumes that AWS can read the memory of its machines. The second
- * excludes the services for which AWS states that its operators have no access. Both trust the maker of
- * CloudHSM's devices. A government that can order AWS gets the same answers as AWS.
+ * excludes the services for which AWS states that its operators have no access. A government that can order
+ * AWS gets the same answers as AWS.
+ *
+ * In the first, a CloudHSM store counts as a key that AWS has, although AWS cannot extract the material. AWS
+ * stores backups of the cluster with its users and keys, owns the HSMs that restore them, and knows the
+ * password of `kmsuser` in them. A new password or a deleted key changes only the running cluster, so AWS can
+ * keep a working copy for ever. Source: CloudHSM user guide, "AWS CloudHSM cluster backups".
  */
 
 import type { Actor } from '../../actors.ts';
@@ -121,7 +126,7 @@ export function judgeArrangement(
   const sealed = levelWith(arrangement, [HSM, KMS, SERVICE]);
   // The instances that use a volume are not examined, so it is not known whether the statement covers them.
   const stated = noOperators === 'stated' ? sealed : worstLevel([sealed, 'not-known']);
-  return { possible: levelWith(arrangement, [HSM]), ifStatementsHold: noOperators ? stated : open };
+  return { possible: levelWith(arrangement, []), ifStatementsHold: noOperators ? stated : open };
 }
 
 export interface ProtectionWords {
@@ -169,10 +174,10 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
   },
   cloudhsm: {
     name: 'Key in CloudHSM',
-    material: 'Your HSMs, which AWS hosts',
+    material: 'Your HSMs, which AWS hosts, and their encrypted backups, which AWS stores',
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
-    cutOff: 'Yes, by changing the password with which KMS logs in to the HSMs. Your own access ends too',
+    cutOff: 'Not technically. A new password locks KMS out of your HSMs, but AWS can restore a backup with the old one',
   },
   external: {
     name: 'External key (XKS)',

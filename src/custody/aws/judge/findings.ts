@@ -45,13 +45,13 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   },
   public: {
     title: 'Open to everybody',
-    why: 'Nothing limits these ways in to accounts that you named. A condition may still keep strangers out.',
+    why: 'These ways in are public as AWS defines it: nothing limits them to fixed accounts or networks, and no block on public access closes them.',
     next: 'Close what is open to everybody, unless it is meant to be public.',
     needs: ['keys', 'data', 'access'],
   },
   'other-accounts': {
     title: 'Open to other accounts',
-    why: 'Accounts outside this report can use these keys, reach this data or assume these roles.',
+    why: 'Accounts outside this report, or callers from certain networks, can use these keys, reach this data or assume these roles.',
     next: 'Check that you know each of the other accounts. Add your own to the report with --profile or --role.',
     needs: ['keys', 'data', 'access'],
   },
@@ -77,9 +77,6 @@ export interface AwsFinding {
   /** The resources under it, if it is a key. */
   readonly data: readonly { readonly name: string; readonly arn: string }[];
 }
-
-/** These kinds have no key by default, and often nothing to hide. They must not bury a database. */
-const OFTEN_PLAIN = ['SSM parameter', 'SNS topic'];
 
 export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
 
@@ -121,7 +118,6 @@ export function collectFindings(
         (each): AwsFinding => ({
           ...plain,
           kind: 'unencrypted',
-          isDoubtful: OFTEN_PLAIN.includes(each.kind),
           arn: each.arn,
           text: `${resourceName(each)} has no key.`,
         }),

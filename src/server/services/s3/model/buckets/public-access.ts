@@ -1,15 +1,12 @@
-/**
- * Block Public Access, and the test for public bucket policies. Source: S3 user guide, "Blocking public
- * access to your Amazon S3 storage", especially its section on the meaning of "public".
- */
+/** Block Public Access. Source: S3 user guide, "Blocking public access to your Amazon S3 storage". */
 
 import { LruCache, MIB } from '../../../../../base/lru-cache.ts';
 import { StepBudget } from '../../../../../base/scheduling/step-budget.ts';
 import { compileActions } from '../../../../../policy/compile.ts';
 import { compiledSize } from '../../../../../policy/compiled-size.ts';
-import { type Condition, parsePolicy, type Statement } from '../../../../../policy/document.ts';
+import { parsePolicy, type Statement } from '../../../../../policy/document.ts';
+import { isPublicStatement, namesEverybody } from '../../../../../policy/public.ts';
 import { parseXml, type XmlElement } from '../../../../platform/api/rest-xml/xml.ts';
-import { anonymous } from '../../../../platform/auth/anonymous.ts';
 import { toAccountOfId } from '../../../../platform/database/charges.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
@@ -119,57 +116,14 @@ export function policyReach(bucket: BucketRow): PolicyReach {
 
 /** Classifies a policy by its Allow statements. Deny statements are ignored. */
 export function reachOf(statements: readonly Statement[]): PolicyReach {
-  const open = statements.filter(allowsEverybody);
+  const open = statements.filter((each) => each.effect === 'Allow' && namesEverybody(each));
   const actions = open.map(({ action }) => compileActions(action));
   return {
-    isPublic: open.some(({ conditions }) => !conditions.some(isFixed)),
+    isPublic: statements.some(isPublicStatement),
     isOpen: open.length > 0,
     isOpenFor: (action) => {
       const budget = new StepBudget('unsigned');
       return actions.some((covers) => covers(action.toLowerCase(), budget));
     },
   };
-}
-
-const allowsEverybody = ({ effect, principal }: Statement): boolean =>
-  effect === 'Allow' &&
-  (principal === undefined || principal.not || principal.values.some(({ name }) => name === '*'));
-
-/** Keys whose fixed values limit a statement to known callers, in lower case. */
-const limitingKeys: ReadonlySet<string> = new Set([
-  'aws:principalaccount',
-  'aws:principalarn',
-  'aws:principalorgid',
-  'aws:sourceaccount',
-  'aws:sourcearn',
-  'aws:sourceowner',
-  'aws:sourcevpc',
-  'aws:sourcevpce',
-  'aws:userid',
-  's3:dataaccesspointaccount',
-  's3:x-amz-server-side-encryption-aws-kms-key-id',
-]);
-/** Other operators also match requests that lack the key, or match all but the listed values. */
-const LIMITING_OPERATOR = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|ArnEquals|ArnLike)$/;
-const IP_OPERATOR = /^(?:ForAnyValue:)?IpAddress$/;
-const WILDCARD_OR_VARIABLE = /[*?]|\$\{/;
-
-/** Whether the condition limits a statement to fixed callers or networks, so that it is not public. */
-function isFixed({ operator, key, values }: Condition): boolean {
-  const name = key.toLowerCase();
-  if (name === 'aws:sourceip') return IP_OPERATOR.test(operator) && values.every(isNarrow);
-  return (
-    limitingKeys.has(name) &&
-    LIMITING_OPERATOR.test(operator) &&
-    !values.some((value) => WILDCARD_OR_VARIABLE.test(value) || value.toLowerCase() === anonymous.principalId)
-  );
-}
-
-/** The shortest network prefixes that do not count as public. */
-const IPV4_BITS = 8;
-const IPV6_BITS = 32;
-
-function isNarrow(network: string): boolean {
-  const [address = '', bits] = network.split('/');
-  return bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS);
 }
