@@ -12,6 +12,7 @@ import { parseXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
 import { parseXmlError, type S3Query, s3Path } from '../server/platform/bucket/s3-wire.ts';
 import { caOverrideAdvice, loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
+import { proxyAgent } from './proxy-agent.ts';
 
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
 const IDLE_MS = 300_000;
@@ -133,6 +134,7 @@ export class ApiClient {
           path: signed.path,
           headers: signed.headers,
           ca,
+          agent: proxyAgent(endpoint),
           timeout: IDLE_MS,
         });
         call.on('response', (reply) => readReply(reply).then(resolve, reject));

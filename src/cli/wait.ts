@@ -18,6 +18,7 @@ import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason }
 import type { OptionsOf } from './options.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
+import { proxyAgent } from './proxy-agent.ts';
 
 const POLL_MS = 50;
 
@@ -107,7 +108,7 @@ async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: numbe
   const get = url.protocol === 'https:' ? httpsGet : httpGet;
   const signal = AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs)));
   const reply = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(url, { ca, signal, agent: false }, resolve).on('error', reject);
+    get(url, { ca, signal, agent: proxyAgent(url) ?? false }, resolve).on('error', reject);
   });
   const body = await text(reply);
   if (reply.statusCode !== 200) throw new Error(body);

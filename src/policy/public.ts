@@ -23,12 +23,12 @@ export const isPublicStatement = (statement: Statement): boolean =>
 
 /** A SAML provider belongs to one account. Other issuers serve everybody, unless a claim is limited. */
 const namesAnyToken = ({ principal, conditions }: Statement): boolean =>
-  (principal?.values ?? []).some(({ kind, name }) => kind === 'Federated' && !name.includes(':saml-provider/')) &&
-  !conditions.some(limitsClaim);
+  (principal?.values ?? []).some(
+    ({ kind, name }) => kind === 'Federated' && !name.includes(':saml-provider/'),
+  ) && !conditions.some(limitsClaim);
 
 /** These operators fail if the key is absent, unlike those with `IfExists` or `ForAllValues`. */
-const MATCHING =
-  /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|ArnEquals|ArnLike|IpAddress)$/;
+const MATCHING = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|ArnEquals|ArnLike|IpAddress)$/;
 /** These operators hold if the key is absent, unlike those with `ForAnyValue`. */
 const NEGATED =
   /^(?:ForAllValues:)?(?:StringNotEquals(?:IgnoreCase)?|StringNotLike|ArnNotEquals|ArnNotLike|NotIpAddress)(?:IfExists)?$/;
@@ -73,7 +73,8 @@ const IPV6_BITS = 32;
 function isNarrow(network: string): boolean {
   const [address = '', bits] = network.split('/');
   return (
-    isLiteral(network) && (bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS))
+    isLiteral(network) &&
+    (bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS))
   );
 }
 

@@ -62,7 +62,8 @@ async function fromFile(file: string, { name, option }: Secret): Promise<string 
 
 let stdinLines: AsyncIterator<string> | undefined;
 
-async function nextLine(): Promise<string | undefined> {
+/** Returns the next line of standard input, or undefined at its end. */
+export async function nextLine(): Promise<string | undefined> {
   stdinLines ??= createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
   const { value, done } = await stdinLines.next();
   return done ? undefined : value;

@@ -50,9 +50,20 @@ const cases: Readonly<
   ],
   'all but an organization': [
     [allow(when('StringNotEquals', 'aws:PrincipalOrgID', 'o-abc'))],
-    ['everybody?'],
+    ['everybody'],
   ],
-  'a VPC endpoint': [[allow(when('StringEquals', 'aws:SourceVpce', 'vpce-1'))], ['everybody?']],
+  'a VPC endpoint': [[allow(when('StringEquals', 'aws:SourceVpce', 'vpce-1'))], ['certain callers?']],
+  'any VPC': [[allow(when('StringLike', 'aws:SourceVpc', 'vpc-*'))], ['everybody?']],
+  'a network': [[allow(when('IpAddress', 'aws:SourceIp', '192.0.2.0/24'))], ['certain callers?']],
+  'half of the internet': [[allow(when('IpAddress', 'aws:SourceIp', '0.0.0.0/1'))], ['everybody?']],
+  "a role's sessions": [[allow(when('StringLike', 'aws:userid', 'AROAEXAMPLE:*'))], ['certain callers?']],
+  'a Deny of all but one VPC': [
+    [allow(), deny(when('StringNotEquals', 'aws:SourceVpc', 'vpc-1'))],
+    ['certain callers?'],
+  ],
+  'a demand for TLS': [[allow(when('Bool', 'aws:SecureTransport', 'true'))], ['everybody']],
+  'a Deny without TLS': [[allow(), deny(when('Bool', 'aws:SecureTransport', 'false'))], ['everybody']],
+  'only without TLS': [[allow(when('Bool', 'aws:SecureTransport', 'false'))], ['everybody?']],
   'callers of the own account': [[allow(when('StringEquals', 'kms:CallerAccount', OWN))], []],
   'callers of two accounts': [[allow(when('StringEquals', 'aws:PrincipalAccount', [OWN, OTHER]))], [other]],
   'accounts by a wildcard': [

@@ -49,7 +49,7 @@ test('each protection gets its documented levels, with and without trust in the 
     ['aws-managed', 'for-ever', 'for-now', 'no'],
     ['kms', 'for-ever', 'for-now', 'no'],
     ['imported', 'for-ever', 'for-now', 'not-known'],
-    ['cloudhsm', 'for-now', 'for-now', 'no'],
+    ['cloudhsm', 'for-ever', 'for-now', 'no'],
     ['external', 'for-now', 'for-now', 'no'],
     ['in-front', 'no', 'no', 'no'],
     ['unknown', 'not-known', 'not-known', 'not-known'],
@@ -78,7 +78,7 @@ test('a disconnected key store is no better than a connected one', async () => {
 test('a refused call is listed as a gap, and never improves an answer', async () => {
   for (const recording of [
     demoRecording(),
-    recordingWith(oneKey({ Origin: 'AWS_CLOUDHSM' })),
+    recordingWith(oneKey({ Origin: 'EXTERNAL_KEY_STORE' })),
     recordingWith(oneKey({ Origin: 'EXTERNAL' })),
   ]) {
     await reportOf(recording);
@@ -88,7 +88,10 @@ test('a refused call is listed as a gap, and never improves an answer', async ()
 
 test('if a list cannot be read, "Yes, for now" becomes "Not known"', async () => {
   for (const answer of [() => refuse('ThrottlingException'), {}, { Volumes: 'many' }, { Volumes: [{}] }]) {
-    const report = await reportWith({ ...oneKey({ Origin: 'AWS_CLOUDHSM' }), 'ec2:DescribeVolumes': answer });
+    const report = await reportWith({
+      ...oneKey({ Origin: 'EXTERNAL_KEY_STORE' }),
+      'ec2:DescribeVolumes': answer,
+    });
     assert.equal(report.level, 'not-known');
     assert.deepEqual(
       [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'unencrypted' })],
@@ -137,7 +140,7 @@ test('encryption settings are read correctly where their flag is misleading', as
   });
   assert.deepEqual(
     ['aurora', 'vault', 'arn:aws:point', 'moved', 'queue'].map((name) => named(report, name).protection),
-    ['aws-owned', 'external', 'none', 'aws-managed', 'none'],
+    ['aws-owned', 'external', 'none', 'aws-managed', 'aws-owned'],
   );
 });
 
@@ -224,7 +227,7 @@ test('a response without its field about access never gives "none found", live o
 
 test('a replica in a Region that was left out makes the level not known', async () => {
   const answers = {
-    ...oneKey({ Origin: 'AWS_CLOUDHSM' }),
+    ...oneKey({ Origin: 'EXTERNAL_KEY_STORE' }),
     's3:ListBuckets': {
       Buckets: [
         { Name: 'b', BucketRegion: REGION },
@@ -280,9 +283,7 @@ test('grants, ACLs, replication and shared HSM backups are findings, and an unse
       }),
     },
   });
-  assert.deepEqual(texts(report, 'public'), [
-    'S3 bucket b may be open to everybody by its ACL (READ), if the block on public access is lifted.',
-  ]);
+  assert.deepEqual(texts(report, 'public'), []);
   assert.deepEqual(report.findings.find(({ arn }) => arn === keyArn('k'))?.evidence, [
     'It is open to account 777788889999 by a grant.',
   ]);

@@ -11,6 +11,7 @@ import { Recording, type SendToAws } from '../../../custody/aws/collect/recordin
 import { type AccountSurvey, checkRegions, surveyAccount } from '../../../custody/aws/collect/survey.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { type ProgressLine, progressLine } from '../../progress.ts';
+import { askMfaCode } from './mfa.ts';
 import type { LiveOptions } from './options.ts';
 
 /** Examines one account after the other, which bounds the number of open connections. */
@@ -69,7 +70,7 @@ async function signInToAll(
   { profile: profiles, role: roles, organization, region }: LiveOptions,
   progress: ProgressLine,
 ): Promise<readonly AccountEntry[]> {
-  const signIn = { profile: profiles?.[0], regions: [...new Set(region)] };
+  const signIn = { profile: profiles?.[0], regions: [...new Set(region)], askCode: askMfaCode };
   // The first sign-in may ask for an MFA code, which needs the line.
   const onNext = (done: number, total: number) => {
     if (done > 0) progress.show(`Signing in to account ${done + 1} of ${total}`);

@@ -1,6 +1,13 @@
 /** Examines S3 buckets. One call lists those of all Regions, and each bucket is then examined in its own. */
 import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
-import { type Opening, policyOpenings, restrictPublic, toAccounts, toEverybody, toParty } from './outsiders.ts';
+import {
+  type Opening,
+  policyOpenings,
+  restrictPublic,
+  toAccounts,
+  toEverybody,
+  toParty,
+} from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
 const s3 = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);

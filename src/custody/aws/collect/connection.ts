@@ -3,20 +3,21 @@
  * calls.
  */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
-import { fromIni } from '@aws-sdk/credential-provider-ini';
-import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { messageOf } from '../../../base/errors.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { clients, commands } from './commands.ts';
+import { type AskCode, type AwsProfile, openProfile } from './profile.ts';
 import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
 export interface SignIn {
-  /** If it is undefined, the SDK's standard chain finds the credentials. */
+  /** If it is undefined, the environment chooses the credentials. */
   readonly profile: string | undefined;
   /** A role to assume with those credentials. */
   readonly role: string | undefined;
   readonly regions: readonly string[];
+  /** Sign-ins that share this function also share the session of each profile. */
+  readonly askCode: AskCode;
 }
 
 export interface AwsConnection {
@@ -44,25 +45,28 @@ const LANES = 4;
 const ATTEMPTS = 5;
 const RENEW_BEFORE_MS = 600_000;
 
-const settings = ({ profile }: SignIn) => ({
-  ...(profile !== undefined && { profile }),
+const settings = (profile: AwsProfile) => ({
+  ...profile.clientSettings(),
   ...(!process.env.AWS_MAX_ATTEMPTS && { maxAttempts: ATTEMPTS }),
   retryMode: 'adaptive',
-  // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
-  requestHandler: new NodeHttpHandler({
-    connectionTimeout: 10_000,
-    requestTimeout: 60_000,
-    throwOnRequestTimeout: true,
-    httpsAgent: { proxyEnv: process.env },
-  }),
 });
+
+/** A run opens each profile once, so that it asks for one MFA code however many roles it assumes. */
+const profiles = new WeakMap<AskCode, Map<string | undefined, Promise<AwsProfile>>>();
+
+const profileOf = ({ profile, regions, askCode }: SignIn): Promise<AwsProfile> =>
+  profiles
+    .getOrInsert(askCode, new Map<string | undefined, Promise<AwsProfile>>())
+    .getOrInsertComputed(profile, () => openProfile(profile, regions[0], askCode));
 
 /** Finds the account of the credentials. Rejects with SignInError. */
 export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
-  const home = signIn.regions[0] ?? (await configuredRegion(signIn));
+  let home = '';
   try {
-    const credentials = findCredentials(signIn, home);
-    const config = (region: string) => ({ ...settings(signIn), credentials, region });
+    const profile = await profileOf(signIn);
+    home = profile.region;
+    const credentials = findCredentials(profile, signIn.role);
+    const config = (region: string) => ({ ...settings(profile), credentials, region });
     const account = { ...(await identify(new STSClient(config(home)))), home, only: signIn.regions };
     return { account, ...openClients(config, account) };
   } catch (error) {
@@ -87,19 +91,10 @@ async function identify(sts: STSClient): Promise<Omit<AwsAccount, 'home' | 'only
   return { id, partition, ...(!AWS_HOST.test(host) && { otherHost: host }) };
 }
 
-const configuredRegion = (signIn: SignIn): Promise<string> =>
-  new STSClient(settings(signIn)).config.region().catch(() => process.env.AWS_DEFAULT_REGION || 'us-east-1');
-
-function findCredentials(signIn: SignIn, region: string): Credentials {
-  const { profile, role } = signIn;
-  const { requestHandler } = settings(signIn);
-  // After a misspelt profile, the standard chain would continue with the machine's role, and so with another
-  // account.
-  const named = profile !== undefined && {
-    credentials: fromIni({ profile, clientConfig: { requestHandler } }),
-  };
-  const sts = new STSClient({ ...settings(signIn), region, ...named });
-  if (role === undefined) return sts.config.credentials;
+function findCredentials(profile: AwsProfile, role: string | undefined): Credentials {
+  const { region, credentials } = profile;
+  if (role === undefined) return credentials;
+  const sts = new STSClient({ ...settings(profile), region, credentials });
   const assume = async () => {
     const { Credentials: session } = await sts.send(
       new AssumeRoleCommand({ RoleArn: role, RoleSessionName: 'lockholm-custody' }),
@@ -127,6 +122,11 @@ function findCredentials(signIn: SignIn, region: string): Credentials {
     });
 }
 
+/** S3 Control would put the account's id in front of the host name, which only AWS resolves. */
+const withoutAccountPrefix = ({ Endpoint = '' }: { Endpoint?: string | undefined }) => ({
+  url: new URL(Endpoint),
+});
+
 function openClients(
   config: (region: string) => object,
   { otherHost }: AwsAccount,
@@ -141,7 +141,8 @@ function openClients(
     const entry = open.getOrInsertComputed(place, () => {
       // A queue's URL comes from an answer, and must not choose where signed requests go.
       const own = { ...config(region), useQueueUrlAsEndpoint: false, forcePathStyle };
-      return { client: new clients[service](own) as Client, sent: 0 };
+      const host = forcePathStyle && service === 's3control' && { endpointProvider: withoutAccountPrefix };
+      return { client: new clients[service]({ ...own, ...host }) as Client, sent: 0 };
     });
     const command = new (commands[call] as new (input: object) => unknown)(input);
     // CloudTrail allows two lookups a second.
@@ -161,6 +162,8 @@ function explain(error: unknown, { profile, role }: SignIn, region: string): str
   const name = errorName(error);
   const message = messageOf(error).split('\n', 1)[0] ?? '';
   const whose = profile === undefined ? '' : ` of the profile ${profile}`;
+  if (/self.signed certificate|unable to (?:verify|get)/.test(message))
+    return 'The certificate of AWS or of a proxy is not trusted: name its authority in AWS_CA_BUNDLE.';
   if (/expired/i.test(`${name} ${message}`) || /sso login/.test(message))
     return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;
   if (name === 'CredentialsProviderError')

@@ -16,7 +16,12 @@ import { isObject } from '../../../base/text/json.ts';
 import { bounds, type CallerSet, OPEN } from '../../../policy/bounds.ts';
 import { compileActions, compilePolicy } from '../../../policy/compile.ts';
 import { type Condition, PolicyError, readPolicy, type Statement } from '../../../policy/document.ts';
-import { admitsOnlyFixed, exemptsOnlyFixed, isPublicStatement, namesEverybody } from '../../../policy/public.ts';
+import {
+  admitsOnlyFixed,
+  exemptsOnlyFixed,
+  isPublicStatement,
+  namesEverybody,
+} from '../../../policy/public.ts';
 import { parseJson } from './fields.ts';
 import type { Scope } from './scope.ts';
 
@@ -163,7 +168,11 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
 const STRANGER = 'any-stranger';
 
 /** Returns the openings for strangers, and for each other account that the statements name. */
-function callerOpenings(scope: Scope, statements: readonly Statement[], guarded: Guarded): readonly Opening[] {
+function callerOpenings(
+  scope: Scope,
+  statements: readonly Statement[],
+  guarded: Guarded,
+): readonly Opening[] {
   const allows = statements.filter(({ effect }) => effect === 'Allow');
   const principals = allows.flatMap(({ principal }) => principal?.values.map(({ name }) => name) ?? []);
   // Most policies name only their own account, and compiling them would dominate the run time.
@@ -220,7 +229,9 @@ function compileReach(
   const allowedFor = (callers: CallerSet) =>
     actions
       .map((action) =>
-        bounds({ callers, action, resource: arn, isPrefix: arn.endsWith('/') }, subject, { resource: policy }),
+        bounds({ callers, action, resource: arn, isPrefix: arn.endsWith('/') }, subject, {
+          resource: policy,
+        }),
       )
       .filter(({ allowed }) => allowed !== 'never');
   return (account) => {
@@ -280,11 +291,15 @@ function delegatedOpenings(scope: Scope, statement: Statement): readonly Opening
         name === CLOUDFRONT
           ? [toParty('the viewers of CloudFront', BY_POLICY, 'depending on the distribution')]
           : [];
-      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers].map((opening) => ({ ...opening, isThroughService: true }));
+      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers].map((opening) => ({
+        ...opening,
+        isThroughService: true,
+      }));
     }
     if (kind !== 'Federated' || name.includes(':saml-provider/')) return [];
     const issuer = name.split(':oidc-provider/').at(-1) ?? name;
-    if (isPublicStatement(statement) && !needsSignInToPool(conditions)) return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
+    if (isPublicStatement(statement) && !needsSignInToPool(conditions))
+      return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
     // An issuer of EKS serves one cluster, whose workloads get their roles in this way.
     return issuer.startsWith('oidc.eks.')
       ? []

@@ -177,7 +177,8 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
     material: 'Your HSMs, which AWS hosts, and their encrypted backups, which AWS stores',
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
-    cutOff: 'Not technically. A new password locks KMS out of your HSMs, but AWS can restore a backup with the old one',
+    cutOff:
+      'Not technically. A new password locks KMS out of your HSMs, but AWS can restore a backup with the old one',
   },
   external: {
     name: 'External key (XKS)',

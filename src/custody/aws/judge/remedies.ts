@@ -3,12 +3,15 @@
 import type { Level } from '../../levels.ts';
 import { HOURS_PER_YEAR, prices } from '../../prices.ts';
 import { judgeArrangement } from './arrangements.ts';
+import { offersKeyStore } from './sources.ts';
 
 export interface AwsRemedy {
   readonly title: string;
   readonly what: string;
   /** The level of data that is encrypted again in this way. */
   readonly becomes?: Level;
+  /** The kind of key store that it needs, which some partitions lack. */
+  readonly store?: 'cloudhsm' | 'external';
   readonly price: string;
   readonly doesNotStop: string;
   /** A page of Lockholm's documentation. */
@@ -39,7 +42,11 @@ const guardrail = {
 
 export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. That of an HSM is as others quote it. Check them before you decide.`;
 
-export const remedies = (): readonly AwsRemedy[] => [
+/** Returns the remedies that at least one of the partitions offers. */
+export const remedies = (partitions: readonly string[]): readonly AwsRemedy[] =>
+  allRemedies().filter(({ store }) => !store || partitions.some((each) => offersKeyStore(each, store)));
+
+const allRemedies = (): readonly AwsRemedy[] => [
   {
     title: 'Forbid imported keys',
     what: 'Attach a service control policy, so that nobody takes the cheap way unnoticed.',
@@ -51,13 +58,16 @@ export const remedies = (): readonly AwsRemedy[] => [
   {
     title: 'Keep keys in a CloudHSM key store',
     what: 'The key material stays in HSMs that AWS hosts for you.',
+    store: 'cloudhsm',
     becomes: judgeArrangement('cloudhsm').possible,
     price: `${dollars((STORE_HSMS * prices.hsm.usd * HOURS_PER_YEAR) / 12)} a month for two HSMs in each Region, and ${perKey}`,
-    doesNotStop: 'AWS can still use the key, and its services still see the plaintext.',
+    doesNotStop:
+      'AWS can still use the key, even for ever from a backup that it restores. Its services still see the plaintext.',
   },
   {
     title: "Keep keys behind Lockholm's XKS proxy",
     what: 'The key material stays on your machine, where you see each call and can refuse it.',
+    store: 'external',
     becomes: judgeArrangement('external').possible,
     price: `${perKey}, and your own machines`,
     doesNotStop:

@@ -30,7 +30,10 @@ export interface AwsReport extends AwsInventory {
   readonly neverExamined: readonly string[];
 }
 
-export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly AccountSurvey[]): AwsReport {
+export function buildAwsReport(
+  { at, isDemo, accounts }: RecordingHead,
+  surveys: readonly AccountSurvey[],
+): AwsReport {
   const inventory = takeInventory(surveys);
   const level = overallLevel(inventory);
   const topics = spoiledTopics(inventory);
@@ -43,7 +46,7 @@ export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly 
     mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
     ...inventory,
     protections: protectionWords,
-    remedies: remedies(),
+    remedies: remedies(accounts.map(({ partition }) => partition)),
     statements: awsStatements,
     law: lawFacts,
     neverExamined,

@@ -169,7 +169,11 @@ ${bullets([...scope, ...neverExamined])}`;
 const datedFacts = (facts: readonly DatedFact[]): Html =>
   table(
     ['Subject', 'In short', 'Source'],
-    facts.map(({ about, says, source, url, dated }) => [about, says, html`<a href="${url}">${source}</a><small>${dated}</small>`]),
+    facts.map(({ about, says, source, url, dated }) => [
+      about,
+      says,
+      html`<a href="${url}">${source}</a><small>${dated}</small>`,
+    ]),
   );
 
 function lists({ resources, keys, protections }: AwsReport): Html {

@@ -76,7 +76,7 @@ export function nextStep(report: AwsReport): string {
   const [first, urgent] = topFindings(report);
   if (first)
     return `${findingRows[first.kind].next}${urgent ? ' Also close what is open to everybody.' : ''}`;
-  if (level === 'for-ever')
+  if (level === 'for-ever' && report.remedies.some(({ store }) => store === 'external'))
     return 'An external key store makes the answer "Yes, for now". Only encrypting before AWS sees the data makes it "No".';
   if (gaps.length > 0)
     return 'Close the gaps, and run this again. --print-policy lists the calls that must be allowed.';

@@ -1,0 +1,133 @@
+/**
+ * Finds the credentials, Region, proxy and certificate authorities of a profile, as the `aws` command does
+ * (AWS CLI user guide, "Configuration and credential precedence").
+ *
+ * The SDK's standard chain differs: it ignores AWS_CA_BUNDLE and proxies, cannot ask for an MFA code, prefers
+ * AWS_PROFILE to keys in the environment, and follows a misspelt profile with the machine's role.
+ */
+import { readFile } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
+import { fromEnv } from '@aws-sdk/credential-provider-env';
+import { fromHttp } from '@aws-sdk/credential-provider-http';
+import { fromIni } from '@aws-sdk/credential-provider-ini';
+import { fromTokenFile } from '@aws-sdk/credential-provider-web-identity';
+import { CredentialsProviderError, chain, memoize, parseKnownFiles } from '@smithy/core/config';
+import { HttpRequest } from '@smithy/core/protocols';
+import { fromInstanceMetadata } from '@smithy/credential-provider-imds';
+import { NodeHttpHandler } from '@smithy/node-http-handler';
+import { proxySettings } from '../../../base/net/proxy.ts';
+import { isObject } from '../../../base/text/json.ts';
+import { parseJson } from './fields.ts';
+
+/** Returns the current code of the MFA device with this ARN or serial number. */
+export type AskCode = (device: string) => Promise<string>;
+
+type Session = Awaited<ReturnType<ReturnType<typeof fromEnv>>>;
+
+export interface AwsProfile {
+  readonly region: string;
+  /** All clients share one session, so an MFA code is needed only once for each. */
+  readonly credentials: () => Promise<Session>;
+  /** Returns the settings of a new client. Each has its own sockets, which it closes. */
+  clientSettings(): { readonly profile: string; readonly requestHandler: NodeHttpHandler };
+}
+
+const RENEW_BEFORE_MS = 300_000;
+
+/**
+ * `named` is the value of `--profile`, and `region` replaces the profile's. Rejects if the profile does not
+ * exist, or its CA bundle cannot be read.
+ */
+export async function openProfile(
+  named: string | undefined,
+  region: string | undefined,
+  askCode: AskCode,
+): Promise<AwsProfile> {
+  const { env } = process;
+  const profile = named ?? (env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE || 'default');
+  const settings = (await parseKnownFiles({}))[profile];
+  if (settings === undefined && profile !== 'default')
+    throw new CredentialsProviderError(
+      named === undefined ? `There is no profile ${profile}.` : 'Could not load credentials',
+    );
+  const bundle = env.AWS_CA_BUNDLE || settings?.ca_bundle;
+  const ca = bundle ? await readBundle(bundle) : undefined;
+  const proxyEnv = proxySettings(env);
+  const clientSettings = () => ({
+    profile,
+    // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
+    requestHandler: new NodeHttpHandler({
+      connectionTimeout: 10_000,
+      requestTimeout: 60_000,
+      throwOnRequestTimeout: true,
+      httpAgent: { proxyEnv },
+      httpsAgent: { proxyEnv, ca },
+    }),
+  });
+
+  const home = region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || settings?.region || 'us-east-1');
+  // SSO reads only `clientConfig`, where a Region would replace its own. Web identity reads only the other.
+  const clientConfig = clientSettings();
+  const clients = { clientConfig, parentClientConfig: { ...clientConfig, region: home } };
+  const ofProfile = fromIni({ ...clients, profile, mfaCodeProvider: askCode });
+  const ofMachine = () => fromMachine(clientConfig.requestHandler);
+  const sources =
+    named === undefined ? [fromEnv(), ofProfile, fromTokenFile(clients), ofMachine] : [ofProfile, ofMachine];
+  // If the profile's own source fails, the machine's role must not replace it: that may be another account.
+  const hasSource = Object.keys(settings ?? {}).some((key) =>
+    /^(?:role_arn|credential_|sso_|login_)/.test(key),
+  );
+  const credentials = memoize<Session>(
+    chain(...(hasSource ? sources.slice(0, sources.indexOf(ofProfile) + 1) : sources)),
+    ({ expiration }) => expiration !== undefined && expiration.getTime() - Date.now() < RENEW_BEFORE_MS,
+    ({ expiration }) => expiration !== undefined,
+  );
+  return { region: home, credentials: () => credentials(), clientSettings };
+}
+
+const readBundle = (path: string): Promise<string> =>
+  readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+    throw new Error(`The CA bundle ${path} cannot be read (${code}): check AWS_CA_BUNDLE and ca_bundle.`);
+  });
+
+/**
+ * Returns the credentials of the container or instance. Endpoints without TLS are on this machine, and are
+ * asked directly, because a proxy would see the credentials.
+ */
+async function fromMachine(handler: NodeHttpHandler): Promise<Session> {
+  const { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path, AWS_CONTAINER_CREDENTIALS_FULL_URI: url } =
+    process.env;
+  if (!path && url?.startsWith('https:')) return fromRemoteContainer(new URL(url), handler);
+  if (path || url) return fromHttp()();
+  const notFound = new CredentialsProviderError('Could not load credentials');
+  if (process.env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === 'true') throw notFound;
+  return fromInstanceMetadata()().catch(() => Promise.reject(notFound));
+}
+
+/** The SDK's provider for containers accepts neither a proxy nor certificate authorities. */
+async function fromRemoteContainer(url: URL, handler: NodeHttpHandler): Promise<Session> {
+  const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } =
+    process.env;
+  const token = file ? (await readFile(file, 'utf8')).trim() : given;
+  const { response } = await handler.handle(
+    new HttpRequest({
+      protocol: url.protocol,
+      hostname: url.hostname,
+      port: Number(url.port || 443),
+      path: url.pathname + url.search,
+      headers: token ? { authorization: token } : {},
+    }),
+  );
+  const answer = parseJson(await text(response.body));
+  const { AccessKeyId, SecretAccessKey, Token, Expiration } = isObject(answer) ? answer : {};
+  if (typeof AccessKeyId !== 'string' || typeof SecretAccessKey !== 'string')
+    throw new CredentialsProviderError(
+      `${url.host} answered with status ${response.statusCode}, and no key.`,
+    );
+  return {
+    accessKeyId: AccessKeyId,
+    secretAccessKey: SecretAccessKey,
+    ...(typeof Token === 'string' && { sessionToken: Token }),
+    ...(typeof Expiration === 'string' && { expiration: new Date(Expiration) }),
+  };
+}

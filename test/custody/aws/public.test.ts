@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { remedies } from '../../../src/custody/aws/judge/remedies.ts';
+import { type Answers, OTHER, refuse, reportWith } from './support.ts';
+
+const allow = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: '*' };
+const block = (setting: string) => ({ PublicAccessBlockConfiguration: { [setting]: true } });
+
+async function findingsOf(answers: Answers): Promise<readonly string[]> {
+  const Policy = JSON.stringify({ Statement: [allow, { ...allow, Principal: { AWS: OTHER } }] });
+  const { findings } = await reportWith({ 's3:GetBucketPolicy': { Policy }, ...answers });
+  return findings.filter(({ arn }) => arn === 'arn:aws:s3:::example-logs').map(({ kind }) => kind);
+}
+
+test("a bucket's or its account's block closes a public policy, also to the accounts that it names", async () => {
+  for (const call of ['s3:GetPublicAccessBlock', 's3control:GetPublicAccessBlock']) {
+    assert.deepEqual(await findingsOf({ [call]: block('RestrictPublicBuckets') }), []);
+    for (const answer of [block('IgnorePublicAcls'), () => refuse()])
+      assert.deepEqual(await findingsOf({ [call]: answer }), ['public', 'other-accounts']);
+  }
+});
+
+test('plain parameters and topics are under a key that AWS owns', async () => {
+  const { resources } = await reportWith({
+    'ssm:DescribeParameters': { Parameters: [{ Name: 'plain', Type: 'String' }] },
+    'sns:ListTopics': { Topics: [{ TopicArn: 'plain' }] },
+    'sns:GetTopicAttributes': { Attributes: { Policy: '{}' } },
+  });
+  assert.deepEqual(
+    resources.filter(({ name }) => name === 'plain').map(({ protection }) => protection),
+    ['aws-owned', 'aws-owned'],
+  );
+});
+
+test('no key store is offered in a partition that lacks it', () => {
+  const stores = (partition: string) => remedies([partition]).flatMap(({ store }) => store ?? []);
+  assert.deepEqual(['aws', 'aws-eusc', 'aws-cn'].map(stores), [['cloudhsm', 'external'], ['external'], []]);
+});
