@@ -48,10 +48,7 @@ const cases: Readonly<
     [allow(when('StringEquals', 'aws:PrincipalOrgID', 'o-abc'))],
     ['the accounts of an organization?'],
   ],
-  'all but an organization': [
-    [allow(when('StringNotEquals', 'aws:PrincipalOrgID', 'o-abc'))],
-    ['everybody'],
-  ],
+  'all but an organization': [[allow(when('StringNotEquals', 'aws:PrincipalOrgID', 'o-abc'))], ['everybody']],
   'a VPC endpoint': [[allow(when('StringEquals', 'aws:SourceVpce', 'vpce-1'))], ['certain callers?']],
   'any VPC': [[allow(when('StringLike', 'aws:SourceVpc', 'vpc-*'))], ['everybody?']],
   'a network': [[allow(when('IpAddress', 'aws:SourceIp', '192.0.2.0/24'))], ['certain callers?']],
