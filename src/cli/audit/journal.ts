@@ -6,7 +6,7 @@
 import { journalPath, journalTokenPath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
-import { listSegments, readSegments } from '../../server/convert/segments/read-segments.ts';
+import { findRestoredLog, readRestoredLog } from '../../server/convert/restored-log.ts';
 import type { JournalPage, JournalQuery } from '../../server/log/operations/read-journal.ts';
 import { type JournalEntry, JournalError } from '../../server/platform/audit/contract.ts';
 import { JournalFiles, type ReadOptions } from '../../server/platform/audit/journal/read-files.ts';
@@ -48,10 +48,10 @@ async function openJournal(data: string): Promise<JournalSource> {
   await refuseEarlierFiles(data);
   const folder = journalPath(data);
   // If the folder cannot be read, the reader of the blocks reports that.
-  const [first] = await listSegments(folder).catch((error) =>
-    error instanceof JournalError ? Promise.reject(error) : [],
+  const restored = await findRestoredLog(folder).catch((error) =>
+    error instanceof JournalError ? Promise.reject(error) : undefined,
   );
-  return first === undefined ? inBlocks(await JournalFiles.open(folder)) : inSegments(folder, first);
+  return restored ? inRestored(folder, restored.first) : inBlocks(await JournalFiles.open(folder));
 }
 
 const throughNode = (ask: AskNode): JournalSource => ({
@@ -74,16 +74,16 @@ const inBlocks = (files: JournalFiles): JournalSource => ({
 });
 
 /**
- * No server has started on this folder since its restore or upgrade. Its size is not known, so it is read at
+ * No server has started on this folder since its restore. Its size is not known, so it is read at
  * once.
  */
-const inSegments = (folder: string, first: number): JournalSource => ({
+const inRestored = (folder: string, first: number): JournalSource => ({
   extent: async () => ({ first, size: first + 1 }),
   read({ from, follow }) {
     if (follow) throw new Failure(`${folder} can be followed once the server has started and converted it.`);
-    return readSegments(folder, from);
+    return readRestoredLog(folder, from);
   },
-  range: (from) => readSegments(folder, from),
+  range: (from) => readRestoredLog(folder, from),
   waiting: async () => [],
 });
 

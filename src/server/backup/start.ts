@@ -52,7 +52,7 @@ import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
 import type { ContinuousParts } from './write/continuous.ts';
 import { ContinuousBackup } from './write/continuous.ts';
-import { JournalSegments } from './write/journal-segments.ts';
+import { cutInstant } from './write/log-copy.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
 import type { SessionParts } from './write/session.ts';
 import { readOwnHead } from './write/session.ts';
@@ -181,7 +181,7 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
     mayRemove,
     isCompared: async () => (await continuous?.isCompared()) ?? true,
     differsFromLeader: () => differsFromLeader(front),
-    neededIndex: () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity),
+    neededIndex: () => (continuous ? (continuous.state.newest?.logSize ?? 0) : Infinity),
   };
 }
 
@@ -206,7 +206,6 @@ function openSource(
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
   const tracker = commits instanceof CommitTracker ? commits : undefined;
-  const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
   return {
     data,
     node: journal.name,
@@ -215,7 +214,7 @@ function openSource(
     store,
     rows,
     journal,
-    cut: () => segments.cut(),
+    cut: () => cutInstant({ store: journalStore, journal, authenticator }),
     authenticator,
     domain,
     clusters: {

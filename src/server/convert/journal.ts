@@ -1,7 +1,6 @@
 /**
- * Converts segment files to blocks, at the start of a server: docs/internals/formats/journal-segments.md,
- * "Conversion". Backups keep the journal in such files, and a restore leaves them for the first start, which
- * has the seal.
+ * Imports the journal that a restore has left, at the start of a server, which has the seal:
+ * docs/internals/formats/backup-repository.md, "Restored folder".
  *
  * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how
  * far the conversion has come, so the next start continues after a kill. The files are deleted only when it
@@ -16,9 +15,9 @@ import type { Log } from '../../base/log.ts';
 import { type JournalEntry, JournalError } from '../platform/audit/contract.ts';
 import { type LogParts, readHead } from '../platform/audit/journal/head.ts';
 import { importLog } from '../platform/audit/journal/transfer.ts';
-import { checkChain, checkLeaf, type Leaves, readWithProgress } from './segments/check-segments.ts';
-import { KEPT_FILE, readHeaders } from './segments/read-segments.ts';
-import type { SegmentHeader } from './segments/segment-file.ts';
+import { checkChain, checkLeaf, type Leaves } from './segments/check-segments.ts';
+import { KEPT_FILE } from './segments/read-segments.ts';
+import { findRestoredLog, listRestoredSegments, RESTORED_FRAMES, RESTORED_LOG, readRestoredLog } from './restored-log.ts';
 
 export interface JournalConversion extends LogParts {
   readonly folder: string;
@@ -28,49 +27,52 @@ export interface JournalConversion extends LogParts {
    */
   readonly isRestored: boolean;
   readonly openTree: () => Promise<Leaves | undefined>;
-  /**
-   * Records the headers of the files, so that a backup can continue them. It may be called again after a
-   * kill.
-   */
-  readonly keepHeaders: (headers: readonly SegmentHeader[], size: number) => Promise<void>;
   readonly log: Pick<Log, 'info' | 'warn'>;
 }
 
 const SEGMENT_FILE = /^[0-9]{12}\.(?:log|bodies|idx|accounts)$/;
+const OTHER_FILES = [KEPT_FILE, RESTORED_FRAMES, RESTORED_LOG];
 const NAMED_LOSSES = 10;
+const PROGRESS_EVERY = 100_000;
 
 /**
- * Does nothing if the folder has no segment files. Rejects with JournalError, RowError, StoreError or
+ * Does nothing if the folder has no such files. Rejects with BackupError, JournalError,
+ * RowError, StoreError or
  * TlogError.
  */
 export async function convertJournal(parts: JournalConversion): Promise<void> {
   const { folder, store } = parts;
-  const names = (await listIfExists(folder)).filter((name) => SEGMENT_FILE.test(name) || name === KEPT_FILE);
+  const names = (await listIfExists(folder)).filter((name) => SEGMENT_FILE.test(name) || OTHER_FILES.includes(name));
   if (names.length === 0) return;
   const head = (await store.readHead()) && (await readHead(parts)).head;
-  if (head === undefined || head.isImporting) await importSegments(parts);
+  if (head === undefined || head.isImporting) await importFiles(parts);
   else if (head.imported === undefined)
     throw new JournalError(
       'corrupt',
       `${folder} has the files of two audit logs. To continue the earlier one, move all other files away: head, spool-*, *.blocks ` +
-        'and *.index. To continue the later one, move kept.json, *.log, *.bodies, *.idx and *.accounts away. Nothing was changed.',
+        'and *.index. To continue the later one, move restored.*, kept.json, *.log, *.bodies, *.idx and *.accounts away. Nothing was changed.',
     );
   for (const name of names) await rm(join(folder, name));
   await syncFolder(folder);
 }
 
-async function importSegments(parts: JournalConversion): Promise<void> {
+async function importFiles(parts: JournalConversion): Promise<void> {
   const { folder, log, isRestored, openTree } = parts;
-  const headers = await readHeaders(folder);
-  if (headers[0] === undefined) return;
-  const { node: name, first } = headers[0];
-  const segments = headers.map((header) => header.first);
+  const restored = await findRestoredLog(folder);
+  if (restored === undefined) return;
+  const { name, first } = restored;
+  const segments = await listRestoredSegments(folder);
   if (isRestored) await checkChain(folder, openTree, log);
   const leaves = isRestored ? undefined : await openTree();
   async function* entries(): AsyncGenerator<JournalEntry> {
     const lost: number[] = [];
     let count = 0;
-    for await (const entry of readWithProgress(folder, 'the audit log is being converted', log)) {
+    for await (const entry of readRestoredLog(folder)) {
+      const done = entry.index - first;
+      if (done % PROGRESS_EVERY === 0) {
+        const segment = segments.findLastIndex((start) => start <= entry.index) + 1;
+        log.info('the audit log is being converted', { entries: done, segment, segments: segments.length });
+      }
       // The files have no MACs, so without this a forged entry would get one.
       const isReplaced =
         leaves !== undefined && (await checkLeaf(leaves, entry, segments.at(-1) ?? first, folder));
@@ -80,6 +82,5 @@ async function importSegments(parts: JournalConversion): Promise<void> {
     if (count > 0)
       log.warn('entries of the audit log were replaced, or have no body', { count, first: lost });
   }
-  const imported = (size: number) => parts.keepHeaders(headers, size);
-  await importLog(parts, { name, first, segments, entries: entries(), imported });
+  await importLog(parts, { name, first, segments, entries: entries() });
 }

@@ -1,6 +1,5 @@
 import { journalPath } from '../../base/files/data-files.ts';
 import { TileTree } from '../../base/tlog/tiles.ts';
-import { keepSegmentHeaders } from '../backup/write/journal-segments.ts';
 import { convertJournal } from '../convert/journal.ts';
 import type { Leaves } from '../convert/segments/check-segments.ts';
 import { readTile } from '../log/tree/bundle.ts';
@@ -29,14 +28,13 @@ async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Le
   };
 }
 
-/** Moves the segment files of a restore into the journal's store. */
-export async function importSegmentFiles(front: ConvertingFront, bundles: BundleStore): Promise<void> {
+/** Moves the journal that a restore has left into the journal's store. */
+export async function importRestoredLog(front: ConvertingFront, bundles: BundleStore): Promise<void> {
   const { settings, rows } = front;
   await convertJournal({
     ...front,
     folder: journalPath(settings.data),
     store: front.journalStore,
-    keepHeaders: (headers, size) => keepSegmentHeaders(rows, headers, size),
     openTree: () => openTree(rows, bundles),
   });
 }

@@ -62,8 +62,8 @@ export interface OpenDatabase {
 
   /** From now on, commits fail once another front has ended this generation of the seal. */
   fenceSeal(generation: number): void;
-  /** Moves the segment files of a restore into the journal's store. */
-  importSegmentFiles(front: ConvertingFront): Promise<void>;
+  /** Moves the journal that a restore has left into the journal's store. */
+  importRestoredLog(front: ConvertingFront): Promise<void>;
   /** Keeps the cached rows and the domain state up to date with the changes of other fronts. */
   followOthers(freshRows: FreshRows, rows: FrontRows, domain: Domain): void;
   /** `ownRoots` are the attestation roots that this front was given, in PEM. */

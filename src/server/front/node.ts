@@ -21,7 +21,7 @@ import { lockRotation, rotationAmongNodes } from '../seal/rotate-at-start.ts';
 import type { Settings } from '../settings/settings.ts';
 import { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { importSegmentFiles } from './convert.ts';
+import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { passGate } from './gate.ts';
 import { joinNodes } from './node-membership.ts';
@@ -75,10 +75,10 @@ async function openPostgres(
       await refuseEarlierRows(postgres, 'the database');
     },
     fenceSeal: rotating.fenceSeal,
-    async importSegmentFiles(front) {
+    async importRestoredLog(front) {
       // A node reads only the files of the restore that has filled its database.
       if (!front.isRestored || !existsSync(journalPath(data))) return;
-      await importSegmentFiles(front, bundlesInDatabase(postgres.database));
+      await importRestoredLog(front, bundlesInDatabase(postgres.database));
       await rm(nodePath(data), { force: true });
       await rm(journalPath(data), { recursive: true });
     },

@@ -22,7 +22,7 @@ import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { importSegmentFiles } from './convert.ts';
+import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { holdSingleServer } from './held.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
@@ -75,7 +75,7 @@ async function openFolder({ settings, live, log, closing }: StartContext): Promi
     lockRotation: done,
     admit: done,
     fenceSeal: nothing,
-    importSegmentFiles: (front) => importSegmentFiles(front, bundlesInFolder(data)),
+    importRestoredLog: (front) => importRestoredLog(front, bundlesInFolder(data)),
     followOthers: nothing,
     shareSettings: async (_rows, attestationRoots) => ({
       attestationRoots,

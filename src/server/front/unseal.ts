@@ -61,7 +61,7 @@ export async function unseal(
   database.fenceSeal(domain.inForce.sealGeneration);
   if (restore !== undefined) await verifyRestored(restore, authenticator);
   const isRestored = restore !== undefined && !isInPlace(restore);
-  await database.importSegmentFiles({ ...opening, journalStore, rows, authenticator, isRestored });
+  await database.importRestoredLog({ ...opening, journalStore, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator);
   logTruncation(audit, log);

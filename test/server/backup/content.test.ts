@@ -1,21 +1,16 @@
 /** Which content a backup copies, which it records as lost, and which failures make it try again. */
 
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { Gmac } from '../../../src/base/crypto/gcm.ts';
-import { segmentId, segmentTable } from '../../../src/server/backup/nodes/records.ts';
 import { openArchive, readRecords } from '../../../src/server/backup/repository/archive.ts';
 import { copyName } from '../../../src/server/backup/repository/repository.ts';
 import { captureTable } from '../../../src/server/backup/volumes/capture.ts';
 import { ContentWriter } from '../../../src/server/backup/write/content.ts';
-import { JournalSegments } from '../../../src/server/backup/write/journal-segments.ts';
 import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';
 import { MissingObject } from '../../../src/server/services/s3/index.ts';
-import { withFaults } from '../../support/faults.ts';
-import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
-import { event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
-import { failWith, ignore, memoryRows, memoryServer, rowOf } from './in-memory.ts';
+import { failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
 
 const BYTES = Buffer.from('sealed');
 const generation = 'a'.repeat(32);
@@ -83,41 +78,4 @@ test('a volume whose manifest is gone is lost', async () => {
   source.captures.readManifest = ignore;
   const capture = rowOf(captureTable.name, { id: 'backup-a', disk: 'vol-a' });
   assert.deepEqual(await write([capture]), { lost: 1, lostRows: ['vol-a'] });
-});
-
-async function setUpJournal(t: TestContext) {
-  const closing = new AsyncDisposableStack();
-  t.after(() => closing.disposeAsync());
-  const journal = await openJournal(await temporaryFolder(t), { node: NODE });
-  closing.defer(() => journal.close());
-  for (let count = 0; count < 3; count++) await journal.append(event());
-  const close = t.mock.fn(ignore);
-  const store = { cut: async () => ({ rows: { close } as never, journal: journal.store }) };
-  return { journal, close, parts: { store, journal, rows: memoryRows(), authenticator } };
-}
-
-test('a point has the entries since the last one, in one range for each file', async (t) => {
-  const segments = new JournalSegments((await setUpJournal(t)).parts);
-  const { ranges, extent } = await segments.cut();
-  const afterHeaders = (await Array.fromAsync(ranges())).filter(({ at }) => at > 0);
-  assert.deepEqual(
-    afterHeaders.map(({ at, bytes }) => at + bytes.length),
-    [extent.last.log, extent.last.bodies],
-  );
-  assert.deepEqual(await Array.fromAsync(ranges(extent)), []);
-});
-
-test('an entry that expires after the cut is not silently replaced by later ones', async (t) => {
-  const { journal, parts } = await setUpJournal(t);
-  const expired = withFaults(journal, { read: () => journal.read(1) });
-  const { ranges } = await new JournalSegments({ ...parts, journal: expired }).cut();
-  await journal.append(event());
-  await assert.rejects(Array.fromAsync(ranges()), /entry 0 of the audit log has expired/);
-});
-
-test('a cut fails and is closed if the row of the first segment is gone', async (t) => {
-  const { parts, close } = await setUpJournal(t);
-  await parts.rows.commit(segmentTable.insert(segmentId(1), { version: 1, previous: '00'.repeat(32) }));
-  await assert.rejects(new JournalSegments(parts).cut(), /no segment that begins at entry 0/);
-  assert.equal(close.mock.callCount(), 1);
 });

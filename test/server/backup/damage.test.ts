@@ -20,8 +20,6 @@ import { failingWith, replaceBuiltin } from '../../support/replace-builtin.ts';
 import { event } from '../platform/audit/sample.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
 
-const SEGMENT = copyName('journal/000000000000.log');
-
 /** Point N has the time N and the file `notes/N`. */
 async function withPoints(t: TestContext, count: number) {
   const fixture = await setUp(t);
@@ -126,10 +124,11 @@ test('nothing is pruned if the snapshot to keep has lost a file or has a damaged
   const prune = () => open().then(({ pruner, writer }) => pruner.prune(kept, writer));
   await folder.remove(copyName(`notes/${source.journal.size}`));
   await assert.rejects(prune(), /notes.* is missing/);
-  await writeFile(file(SEGMENT), 'x', { flag: 'a' });
-  await assert.rejects(prune(), /log is damaged/);
+  const logFile = copyName(kept.segments[0] ?? '');
+  await writeFile(file(logFile), 'x', { flag: 'a' });
+  await assert.rejects(prune(), /journal.* is damaged/);
   assert.equal((await folder.list('points')).length, 2);
-  await folder.remove(SEGMENT);
+  await folder.remove(logFile);
   await save(true);
   await prune();
 });
@@ -144,15 +143,13 @@ test('a snapshot that was taken while the clock was behind does not cause earlie
   assert.equal((await verifyRepository(folder)).from, 100 * DAY_MS);
 });
 
-test('a segment that a lost server copied after its last point is not reused', async (t) => {
-  const { closeSegment, forgeCopy, save, check } = await withPoints(t, 1);
-  await forgeCopy(SEGMENT);
-  await closeSegment();
-  await save(true);
-  await check();
+test('a log file that was forged with a matching checksum is not restored', async (t) => {
+  const { forgeCopy, folder, source, restore } = await withPoints(t, 1);
+  await forgeCopy(copyName((await listSnapshots(folder, source))[0]?.segments[0] ?? ''));
+  await assert.rejects(restore(), /journal.* is damaged/);
 });
 
-test('a server that has been replaced removes no segment of its successor', async (t) => {
+test('a server that has been replaced does not damage the backup of its successor', async (t) => {
   const { closeSegment, open, save, check } = await withPoints(t, 1);
   const replaced = await open();
   await closeSegment();

@@ -12,12 +12,12 @@ import { folderRepository, initRepository } from '../../../src/server/backup/rep
 import { guardRemovals, type UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
-import { JournalSegments } from '../../../src/server/backup/write/journal-segments.ts';
+import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { PointWriter } from '../../../src/server/backup/write/point-writer.ts';
 import { Pruner } from '../../../src/server/backup/write/prune.ts';
 import { readHead } from '../../../src/server/backup/write/session.ts';
 import type { BackupSource } from '../../../src/server/backup/write/source.ts';
-import { readSegments } from '../../../src/server/convert/segments/read-segments.ts';
+import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../../src/server/platform/database/table.ts';
@@ -42,17 +42,16 @@ export async function setUp(t: TestContext) {
   const database = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
   const journal = await openJournal(join(data, 'journal'), { node: NODE, database, segmentBytes: 6000 });
   const store = journal.journalCommits(database);
-  // The rows of segments are kept apart, so that a test has only the commits that it makes.
+  // The backup's own rows are kept apart, so that a test has only the commits that it makes.
   const others = await temporaryStore();
   const rows = await openRows(others.store, authenticator);
-  const segments = new JournalSegments({ store: journal.store, journal, rows, authenticator });
   t.after(() => journal.close().then(() => Promise.all([store.close(), others.destroy()])));
   const clock = { time: Date.now() };
   const source = {
     data,
     store,
     journal,
-    cut: () => segments.cut(),
+    cut: () => cutInstant({ store: journal.store, journal, authenticator }),
     node: NODE,
     lockholm: '0',
     clock: { now: () => clock.time },
@@ -123,7 +122,7 @@ export async function setUp(t: TestContext) {
       const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
       assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
       assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
-      assert.equal((await Array.fromAsync(readSegments(join(restored, 'journal')))).length, version);
+      assert.equal((await Array.fromAsync(readRestoredLog(join(restored, 'journal')))).length, version);
       await rm(restored, { recursive: true });
     },
   };

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type CopySource, writeCopy } from '../../../src/server/backup/repository/copies.ts';
+import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { copyName, listCopies } from '../../../src/server/backup/repository/repository.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
@@ -106,21 +106,6 @@ test('a removal that has failed may still take effect, so its own writer avoids 
   await bringBack();
   await leader.save(false);
   await folder.remove(copyName(RETURNING));
-  await check();
-});
-
-test('segments that were removed as stale are copied again if a late point needs them', async (t) => {
-  const { change, open, folder, source, check } = await setUp(t);
-  while (source.journal.lastSegment === 0) await change();
-  const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'points/');
-  void leader.writer.write(true);
-  const thaw = await frozen;
-  const copy = (name: string, bytes: CopySource) =>
-    name === SEGMENT ? Promise.reject(new Error('full')) : writeCopy(folder, name, bytes, () => undefined);
-  await assert.rejects((await open(Infinity, false, { copy })).save(true), /full/);
-  await thaw();
-  assert.match((await verifyRepository(folder)).damage.join(), /journal.* is missing/);
-  await (await open()).save(false);
   await check();
 });
 
@@ -247,15 +232,6 @@ test('a copy that its own writer needs again during a pruning stays, or is writt
     await leader.save(false);
     await check();
   }
-});
-
-test('a stale segment is removed under its alias too', async (t) => {
-  const { freezeAt, open, folder, check } = await withHistory(t);
-  await freezeAt((name) => name === SEGMENT);
-  await (await open()).pruner.repository.copy(SEGMENT, Buffer.from('stale'));
-  await (await open()).save(true);
-  await folder.remove(SEGMENT);
-  await check();
 });
 
 for (const course of ['its first point has changes', 'its first point is a snapshot', 'it restarts'])

@@ -97,8 +97,9 @@ export function memoryServer() {
     return {
       cut: { schema: 13, position, feedStart: '0', next, close: ignore },
       unnumbered: [],
-      extent: { first: 0, size: 0, lastEvent: '', closed: [], last: { first: 0, log: 0, bodies: 0 } },
-      ranges: () => [],
+      extent: { first: 0, size: 0, lastEvent: '' },
+      segments: new Set(),
+      frames: () => [],
     } as unknown as Instant;
   }
   const nothingTaken = async () => ({ obsolete: [], failed: [], captured: [] });

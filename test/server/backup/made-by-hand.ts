@@ -21,7 +21,7 @@ import { temporaryFolder } from '../platform/audit/sample.ts';
 export type Records = readonly (readonly [RecordHead, string?])[];
 
 const authenticator = { authenticate: async () => [Buffer.alloc(33)] };
-const EMPTY_JOURNAL = { first: 0, size: 0, lastEvent: '', last: { first: 0, log: 0, bodies: 0 } };
+const EMPTY_JOURNAL = { first: 0, size: 0, lastEvent: '' };
 
 export function byHand(repository: WritableRepository) {
   let previous = '';

@@ -8,12 +8,11 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import { accessThrough, repositoryProcess } from '../../../src/server/backup/repository/access.ts';
 import { putFile } from '../../../src/server/backup/repository/repository.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
-import { JournalSegments, keepSegmentHeaders } from '../../../src/server/backup/write/journal-segments.ts';
+import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { convertJournal } from '../../../src/server/convert/journal.ts';
-import { readSegments } from '../../../src/server/convert/segments/read-segments.ts';
+import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import type { BlockJournal } from '../../../src/server/platform/audit/journal/journal.ts';
-import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { authenticator, emptyDatabase } from '../platform/audit/postgres.ts';
@@ -32,12 +31,10 @@ async function onPostgres(t: TestContext) {
   const site = await setUp(t);
   const database = await emptyDatabase(t, url);
   const { store } = database;
-  const rows = await openRows(store, authenticator);
   const data = join(site.source.data, 'restored');
   return {
     ...database,
     site,
-    rows,
     data,
     /** Returns the writer of a new leader. `beforeCut` runs after the numbering. */
     async lead(journal: BlockJournal, beforeCut?: () => Promise<void>) {
@@ -45,20 +42,13 @@ async function onPostgres(t: TestContext) {
         await beforeCut?.();
         return database.journalStore().cut();
       };
-      const segments = new JournalSegments({
-        store: { cut },
-        journal,
-        rows,
-        authenticator,
-        segmentBytes: 6000,
-      });
-      Object.assign(site.source, { store, journal, cut: () => segments.cut() });
+      Object.assign(site.source, { store, journal, cut: () => cutInstant({ store: { cut }, journal, authenticator }) });
       return site.open();
     },
     /** Restores into files, whose hashes are checked when they are read. */
     async assertRestores(journal: BlockJournal) {
       assert.deepEqual((await site.restore()).losses, []);
-      const files = { read: () => readSegments(join(data, 'journal')) };
+      const files = { read: () => readRestoredLog(join(data, 'journal')) };
       await journal.catchUp();
       assert.deepEqual(await idsOf(files), await idsOf(journal));
     },
@@ -102,11 +92,10 @@ test('events that have no index at the cut are restored once', async (t) => {
   }
 });
 
-test('nodes continue the segments of a server on SQLite, in its repository', async (t) => {
-  const { site, journalStore, rows, data, open, lead, assertRestores } = await onPostgres(t);
+test('nodes continue the journal of a server on SQLite, in its repository', async (t) => {
+  const { site, journalStore, data, open, lead, assertRestores } = await onPostgres(t);
   const { save } = await site.open();
   for (const withSnapshot of [true, false]) {
-    // One batch makes a segment larger than nodes would.
     for (const count of [1, 12, 12]) await append(site.source.journal, count);
     await save(withSnapshot);
   }
@@ -118,7 +107,6 @@ test('nodes continue the segments of a server on SQLite, in its repository', asy
     log: { info() {}, warn() {} },
     isRestored: true,
     openTree: async () => undefined,
-    keepHeaders: (...args) => keepSegmentHeaders(rows, ...args),
   });
   await rm(data, { recursive: true });
   const journal = await open();

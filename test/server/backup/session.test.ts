@@ -206,13 +206,14 @@ test('no point names the image of a cluster that was not copied', async () => {
   await assert.rejects(writer.write(true), /image cannot be read/);
 });
 
-test('no snapshot names a segment that was not copied', async (t) => {
+test('no snapshot names a log file that was not copied', async (t) => {
   const { source, parts, repository } = memoryServer();
   const instant = await source.cut();
-  const extent = { ...instant.extent, closed: [{ first: 0 }] };
-  t.mock.method(source, 'cut', async () => ({ ...instant, extent, copySegment: async () => false }));
+  const extent = { ...instant.extent, size: 1 };
+  t.mock.method(source, 'cut', async () => ({ ...instant, extent, async *frames() {} }));
+  t.mock.method(repository, 'copy', async () => false);
   const { writer } = await openSession(parts, repository, ignore);
-  await assert.rejects(writer.write(true), /has expired or cannot be read/);
+  await assert.rejects(writer.write(true), /audit log cannot be read/);
 });
 
 test('a forged row in a pending point cannot make the server copy one of its own files', async () => {

@@ -54,7 +54,6 @@ async function setUp(t: TestContext) {
         store,
         authenticator,
         openTree: async () => ({ tree: tree as TileTree, first: 0 }),
-        keepHeaders: stepped(async () => undefined),
         log: { info: (_, facts) => logged.push(facts), warn: (_, facts) => logged.push(facts) },
       };
       await convertJournal(parts).finally(() => store.close());

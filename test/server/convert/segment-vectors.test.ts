@@ -3,12 +3,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { readSegments } from '../../../src/server/convert/segments/read-segments.ts';
-import { encodeRecords } from '../../../src/server/convert/segments/records.ts';
 import { toCloudTrail } from '../../../src/server/platform/audit/cloudtrail.ts';
 import type { EncodedEvent, EventFacts } from '../../../src/server/platform/audit/contract.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { collect, temporaryFolder } from '../platform/audit/sample.ts';
-import { writeSegments } from './segments.ts';
+import { encodeRecords, writeSegments } from './segments.ts';
 
 interface EventVector {
   readonly name: string;

@@ -60,15 +60,5 @@ export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>(
   ...ofRunningNodes,
 });
 
-/** The header of a segment in which backups store the journal. The id is its first index, in 12 digits. */
-export interface SegmentStart {
-  readonly version: number;
-  /** The chain value of the segment before it, in hexadecimal. */
-  readonly previous: string;
-  /** A segment that was restored does not end before this index. */
-  readonly restoredTo?: number;
-}
-
-export const segmentTable = defineTable<SegmentStart>({ name: 'journal-segment', ...ofRunningNodes });
-
-export const segmentId = (first: number): string => String(first).padStart(12, '0');
+/** Version 0.3.0 left a row here for each segment of its backups. Nothing reads or writes them any more. */
+export const segmentTable = defineTable<object>({ name: 'journal-segment', ...ofRunningNodes });

@@ -29,7 +29,7 @@ import { breakHistory, lastRestore } from '../../platform/database/postgres/load
 import type { Table, Tables } from '../../platform/database/table.ts';
 import { claimTable } from '../../services/s3/index.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
-import { progressTable, segmentTable } from '../nodes/records.ts';
+import { progressTable } from '../nodes/records.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import { behindText } from '../write/session.ts';
@@ -101,7 +101,6 @@ const KEPT: readonly Table<object>[] = [
   leaderTable,
   endedSealTable,
   progressTable,
-  segmentTable,
   sharedSettingsTable,
 ];
 

@@ -9,7 +9,6 @@
 import { hash, randomUUID } from 'node:crypto';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
 import { entryTime } from '../../../verify/log/entry.ts';
-import { decodeRecords } from '../../convert/segments/records.ts';
 import { eventAt } from '../../log/history/history.ts';
 import { bundlesInDatabase } from '../../log/tree/bundle-store.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
@@ -35,6 +34,7 @@ import { copyName, endName, pointName, putFile, type Repository } from '../repos
 import { openAuthentic } from '../write/authentic.ts';
 import { hasPoint } from '../write/session.ts';
 import type { SealedSource } from '../write/source.ts';
+import { entryReader } from './point-entries.ts';
 
 export interface RollParts {
   readonly inside: InsideGate;
@@ -99,19 +99,18 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
   let unnumbered: EncodedEvent[] = [];
   for (const point of points) {
     const rows: Row[] = [];
-    let envelopes: Buffer | undefined;
+    const entriesOf = entryReader();
     unnumbered = [];
     for await (const [head, body] of readRecords(repository, point)) {
       if (head[0] === 'row') {
         unexplained.delete(`${head[1]} ${head[2]}`);
         if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
       } else if (head[0] === 'outbox') unnumbered.push(eventOfRecord(head, body));
-      // A range of a segment's `.log` file is always followed by the matching range of its `.bodies` file.
-      // The ranges at offset 0 are their headers.
-      else if (head[0] !== 'range') continue;
-      else if (head[2] === 0) journal.beginSegment();
-      else if (head[1].endsWith('.log')) envelopes = body;
-      else await journal.add(decodeRecords(envelopes, body));
+      else
+        for await (const { beginsSegment, events } of entriesOf(head, body)) {
+          if (beginsSegment) journal.beginSegment();
+          await journal.add(events);
+        }
     }
     await putRows(parts, rows);
     if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
@@ -134,12 +133,10 @@ export async function mayLeave(
   const missing = new Set<string>();
   const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
   for (const point of points) {
-    let envelopes: Buffer | undefined;
+    const entriesOf = entryReader();
     for await (const [head, body] of readRecords(repository, point))
       if (head[0] === 'outbox') note(eventOfRecord(head, body));
-      else if (head[0] !== 'range' || head[2] === 0) continue;
-      else if (head[1].endsWith('.log')) envelopes = body;
-      else decodeRecords(envelopes, body).forEach(note);
+      else for await (const { events } of entriesOf(head, body)) events.forEach(note);
   }
   for (const { id } of journal.unnumbered) missing.delete(id);
   for await (const { id } of journal.read(base.journal.size, 'own')) missing.delete(id);
@@ -192,9 +189,7 @@ class JournalTail {
     this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
   }
 
-  /**
-   * Begins a segment where the points begin one. Otherwise later points could not continue the same files.
-   */
+  /** Begins a segment where the points begin one, so that retention continues where it was. */
   beginSegment(): void {
     this.#isNewSegment = this.size >= this.#parts.journal.size;
   }

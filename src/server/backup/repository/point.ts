@@ -12,8 +12,8 @@ export interface JournalExtent {
   readonly size: number;
   /** The id of the last event; empty if it is not known. */
   readonly lastEvent: string;
-  /** The first index of the last segment, and the sizes of its files. */
-  readonly last: Readonly<Record<'first' | 'log' | 'bodies', number>>;
+  /** Only 0.3.0 wrote it: the first index of the last segment, and the sizes of its files. */
+  readonly last?: Readonly<Record<'first' | 'log' | 'bodies', number>>;
 }
 
 /** The summary of a point or a snapshot. */
@@ -49,7 +49,7 @@ export interface Point {
   readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
   readonly journal: JournalExtent;
-  /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */
+  /** In a snapshot, the paths of the files with the journal, which are stored as copies. */
   readonly segments: readonly string[];
   readonly clusters: readonly StoredImage[];
   /** The HSM clusters whose latest changes may be missing. */
@@ -148,6 +148,7 @@ export interface ContentSummary {
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string]
   | readonly [kind: 'outbox', id: string, envelopeSize: number]
+  | readonly [kind: 'block']
   | readonly [kind: 'range', path: string, at: number, isChecked?: true]
   | readonly [kind: 'file', path: string]
   | readonly [kind: 'list', path: string, at: number, files: readonly FileRef[]]

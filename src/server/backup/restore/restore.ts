@@ -20,7 +20,6 @@ import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { EarlierFormError } from '../../../base/earlier-form.ts';
 import {
-  JOURNAL_FOLDER,
   journalPath,
   laterCallsPath,
   nodePath,
@@ -34,9 +33,7 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
 import type { SealedPoint } from '../../../keys/seal/state.ts';
 import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
-import { KEPT_FILE, readSegments } from '../../convert/segments/read-segments.ts';
-import { encodeRecords } from '../../convert/segments/records.ts';
-import { KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
+import { readRestoredLog } from '../../convert/restored-log.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
@@ -58,7 +55,7 @@ import { folderRepository } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
 import { rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { copyName, pointName } from '../repository/repository.ts';
+import { pointName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
 import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
@@ -72,6 +69,7 @@ import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore, waitForContent } from './plan.ts';
 import { readClaim, TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
+import { TargetLog } from './target-log.ts';
 import { findLoadedRestore, moveRows, requireNoLocalData } from './target-store.ts';
 import { TargetVolumes } from './target-volumes.ts';
 
@@ -306,24 +304,6 @@ function readSealedPoint(folder: string, { seal: generation = 1, time }: Point):
   return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }
 
-/** Appends the events that had no index at the time of a point. They get the next indexes. */
-async function appendUnnumbered(
-  files: TargetFiles,
-  point: Point,
-  events: Map<string, EncodedEvent>,
-): Promise<void> {
-  const { size, last } = point.journal;
-  const records = encodeRecords([...events.values()], size - last.first);
-  for (const kind of KINDS)
-    files.write(segmentPath(JOURNAL_FOLDER, last.first, kind), last[kind], records[kind]);
-}
-
-/** Throws unless a path from a point belongs to the journal. */
-function segmentFile(path: string): string {
-  if (/^journal\/\d{12}\.(?:log|bodies)$/.test(path)) return path;
-  throw new BackupError('damaged', `the backup names the invalid path ${path}`);
-}
-
 /** Writes the journal, and passes the rows to `put`. */
 async function applyPlan(
   repository: Repository,
@@ -332,23 +312,22 @@ async function applyPlan(
   put: StoreLoader['put'],
 ): Promise<void> {
   const events = new Map<string, EncodedEvent>();
-  for (const path of snapshot.summary.segments)
-    if (!(await files.copy(repository, { path: segmentFile(path) }))) throw damagedFile(copyName(path));
+  const log = new TargetLog(files);
+  for (const path of snapshot.summary.segments) await log.addFile(repository, path);
   for (const planned of [snapshot, ...changes]) {
     const archive = await openArchive<Point>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {
       if (head[0] === 'row') put(rowOfRecord(head, body));
-      else if (head[0] === 'range') files.write(segmentFile(head[1]), head[2], body);
+      else if (head[0] === 'block') log.addFrames(body);
+      else if (head[0] === 'range') log.addRange(head[1], head[2], body);
       else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
         const [, id, size] = head;
         events.set(id, { id, envelope: body.subarray(0, size), body: body.subarray(size) });
       }
     }
   }
-  const { first } = target.summary.journal;
-  files.write(`${JOURNAL_FOLDER}/${KEPT_FILE}`, 0, Buffer.from(`${JSON.stringify({ first })}\n`));
-  await appendUnnumbered(files, target.summary, events);
+  log.finish(target.summary, [...events.values()]);
 }
 
 /**
@@ -372,7 +351,7 @@ async function saveLaterCalls(
   using files = new TargetFiles(join(data, 'later'));
   await applyPlan(repository, plan, files, () => undefined);
   async function* lines(): AsyncGenerator<string> {
-    for await (const event of readSegments(journalPath(files.folder), point.journal.size)) {
+    for await (const event of readRestoredLog(journalPath(files.folder), point.journal.size)) {
       const call = restored.has(event.id) ? undefined : toLaterCall(event);
       if (call !== undefined) yield `${JSON.stringify(call)}\n`;
     }

@@ -18,8 +18,8 @@ export interface BackupState {
   readonly newest?: Pick<Point, 'time' | 'staleClusters'> & {
     /** It is absent in what an earlier version has published. */
     readonly clusters?: Point['clusters'];
-    /** The first index of the journal's last segment. */
-    readonly segment: number;
+    /** The size of the journal in that point. It is absent in what an earlier version has published. */
+    readonly logSize?: number;
   };
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;

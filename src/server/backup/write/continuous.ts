@@ -37,7 +37,7 @@ const STALL_MS = 5000;
 /**
  * On several nodes, calls wait this long for a leader that is silent or slow. It must outlast a change of
  * leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves its
- * predecessor's calls, and it must read the journal's last segment.
+ * predecessor's calls.
  */
 export const LEADER_WAIT_MS = 2 * LEASE_MS;
 const POLL_MS = 250;
@@ -99,7 +99,7 @@ export class ContinuousBackup implements Backup {
           time: point.time,
           clusters: point.clusters,
           staleClusters: point.staleClusters,
-          segment: point.journal.last.first,
+          logSize: point.journal.size,
         },
       }),
       incomplete: session?.writer.incomplete ?? 0,

@@ -25,8 +25,8 @@ import { endName, numberedName, pointName, putFile, snapshotName } from '../repo
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
-import { closedSegments, writeJournal, writeRows } from './source.ts';
-import { recopySegments, removeStaleSegments } from './stale-segments.ts';
+import { writeRows } from './source.ts';
+import { writeBlocks, writeLogFiles } from './log-copy.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
@@ -59,7 +59,6 @@ export class PointWriter {
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
   readonly #cuts = new Set<StoreCut>();
-  #isFirstWrite = true;
 
   constructor(parts: PointWriterParts) {
     this.#parts = parts;
@@ -146,8 +145,6 @@ export class PointWriter {
     const before = this.#headOfThisSeal();
     const { point: described, ...instant } = await this.#cut(withSnapshot);
     const point: Point = isFinal ? { ...described, isFinal } : described;
-    if (this.#isFirstWrite && before?.hasChanges === false) await recopySegments(repository, instant, before);
-    this.#isFirstWrite = false;
     if (
       before &&
       !withSnapshot &&
@@ -158,7 +155,6 @@ export class PointWriter {
       return before;
     }
     await this.#parts.announce(point);
-    await removeStaleSegments(repository, instant, this.head);
     const archive = new ArchiveWriter(repository, pointName(point.number));
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
@@ -175,7 +171,7 @@ export class PointWriter {
     );
     if (withSnapshot) this.#pending.add(snapshotName(point));
     else await this.#release(instant.cut);
-    await writeJournal(archive, instant, before.journal);
+    await writeBlocks(archive, instant, before.journal.size);
     const name = pointName(point.number);
     const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
@@ -255,7 +251,7 @@ export class PointWriter {
     });
   }
 
-  #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
+  #describe({ cut, extent: journal }: Instant) {
     const {
       source: { node, writer, data, isNode, lockholm, timeline, domain },
       id: repository,
@@ -265,10 +261,11 @@ export class PointWriter {
     const { sealGeneration: seal } = domain.inForce;
     const { schema, position } = cut;
     const hasChanges =
-      !isRepaired &&
       before?.schema === schema &&
       BigInt(before.position) >= BigInt(cut.feedStart) &&
-      before.journal.last.first >= journal.first;
+      // A point of 0.3.0 has the journal in segment files, which blocks cannot continue.
+      before.journal.last === undefined &&
+      before.journal.size >= journal.first;
     return {
       id: randomUUID(),
       previous: this.head?.hash ?? '',
@@ -343,18 +340,12 @@ export class PointWriter {
   }
 
   async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
-    const { cut, extent } = instant;
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
     await writeRows(archive, source, instant, undefined);
-    await this.#release(cut);
-    await writeJournal(archive, instant);
-    const files = closedSegments(extent);
-    const segments = files.map(({ path }) => path);
-    for (const { first, kind, path } of files)
-      if (!(await instant.copySegment(repository, first, kind)))
-        throw new BackupError('unavailable', `${path} of the server has expired or cannot be read`);
+    await this.#release(instant.cut);
+    const segments = await writeLogFiles(repository, source, instant);
     const content = numberedName('content', point.number, `${point.id}-all`);
     return archive.publish({ ...point, segments, content }, source.authenticator);
   }

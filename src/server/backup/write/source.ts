@@ -1,8 +1,6 @@
 /** What a backup reads from a running server, and how it writes one instant of it. */
 
 import type { Clock } from '../../../base/clock.ts';
-import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
-import { type FileKind, KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
 import type { Tiles } from '../../log/tree/tiles.ts';
 import type { EncodedEvent, ServerJournal } from '../../platform/audit/contract.ts';
 import type { Row, Store, StoreCut } from '../../platform/database/contract.ts';
@@ -14,7 +12,6 @@ import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import type { ContentBucket } from '../../services/s3/index.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Captures } from '../volumes/captures.ts';
 
 export interface BackupSource extends Tables {
@@ -56,13 +53,6 @@ export interface SealedSource {
   readonly domain: { readonly inForce: { readonly sealGeneration: number } };
 }
 
-/** Bytes of a segment file. The path is relative to a data folder. */
-export interface JournalRange {
-  readonly path: string;
-  readonly at: number;
-  readonly bytes: Buffer;
-}
-
 /**
  * The rows and the journal at one instant. The two agree: the rows have the change of every entry, and every
  * change has its event, either in the journal or among the unnumbered events. The journal can still be read
@@ -71,23 +61,12 @@ export interface JournalRange {
 export interface Instant {
   readonly cut: StoreCut;
   readonly unnumbered: readonly EncodedEvent[];
-  /**
-   * Whether a repair has replaced entries that earlier points may contain. If so, the next point needs a
-   * snapshot.
-   */
-  readonly isRepaired: boolean;
-  readonly extent: Point['journal'] & { readonly closed: readonly { readonly first: number }[] };
-  /** Yields the journal's bytes after an earlier extent, or else those of its last segment. */
-  ranges(since?: Point['journal']): AsyncIterable<JournalRange>;
-  /** Copies a file of a closed segment, unless the repository has it. Returns false if neither has it. */
-  copySegment(repository: RepositoryAccess, first: number, kind: FileKind): Promise<boolean>;
+  readonly extent: Point['journal'];
+  /** The first index of each segment of the journal. */
+  readonly segments: ReadonlySet<number>;
+  /** Yields the encoded frames of a range of entries. `end` is exclusive. */
+  frames(from: number, end: number): AsyncGenerator<Buffer>;
 }
-
-/** Returns the files of the journal's closed segments. */
-export const closedSegments = ({ closed }: Pick<Instant['extent'], 'closed'>) =>
-  closed.flatMap(({ first }) =>
-    KINDS.map((kind) => ({ first, kind, path: segmentPath(JOURNAL_FOLDER, first, kind) })),
-  );
 
 /**
  * Writes the unnumbered events, and the rows that changed after `since`. Without `since`, it writes all rows.
@@ -109,10 +88,4 @@ export async function writeRows(
     }
   for (const { id, envelope, body } of unnumbered)
     await archive.add(['outbox', id, envelope.length], Buffer.concat([envelope, body]));
-}
-
-/** See `Instant.ranges`. */
-export async function writeJournal(archive: ArchiveWriter, instant: Instant, since?: Point['journal']) {
-  for await (const { path, at, bytes } of instant.ranges(since))
-    await archive.add(['range', path, at], bytes);
 }

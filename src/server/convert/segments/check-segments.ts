@@ -18,7 +18,7 @@ export interface Leaves {
 const PROGRESS_EVERY = 100_000;
 
 /** Yields the entries of a folder, and logs how far it has come. */
-export async function* readWithProgress(folder: string, message: string, log: Pick<Log, 'info'>) {
+async function* readWithProgress(folder: string, message: string, log: Pick<Log, 'info'>) {
   const starts = (await readHeaders(folder)).map(({ first }) => first);
   let entries = 0;
   for await (const entry of readSegments(folder)) {

@@ -129,10 +129,19 @@ export interface ServerJournal extends Journal, AccountLog {
   readonly failure: JournalError | undefined;
   /** Protects the entries from `index` on against retention. */
   keepFrom(index: number): void;
+  /** Yields verified blocks, from the one that has the entry `index` on. It yields none if that has expired. */
+  readBlocks(index: number): AsyncIterable<JournalBlock>;
 }
 
 export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';
 /** A failure to read or write the journal. After `full`, appends succeed again once disk space is freed. */
 export class JournalError extends CodedError<JournalErrorCode> {
   override readonly name = 'JournalError';
+}
+
+/** The compressed records of `count` entries, from the index `first` on. */
+export interface JournalBlock {
+  readonly first: number;
+  readonly count: number;
+  readonly data: Buffer;
 }

@@ -21,6 +21,7 @@ import {
   type AccountStep,
   type EncodedEvent,
   type EventFacts,
+  type JournalBlock,
   type JournalEntry,
   JournalError,
   type ReadFilter,
@@ -194,6 +195,19 @@ export class BlockJournal implements ServerJournal {
       } catch (error) {
         await this.#rethrowUnlessExpired(error, next);
       }
+    }
+  }
+
+  async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
+    let next = index;
+    try {
+      if (index < this.first) return;
+      for await (const block of this.#open.reader.readBlocks(index)) {
+        yield block;
+        next = block.first + block.count;
+      }
+    } catch (error) {
+      await this.#rethrowUnlessExpired(error, next);
     }
   }
 

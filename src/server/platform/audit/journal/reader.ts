@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { entryAccount, entryTime, isLostEntry } from '../../../../verify/log/entry.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
-import type { AccountRange, AccountStep, JournalEntry, ReadFilter } from '../contract.ts';
+import type { AccountRange, AccountStep, JournalBlock, JournalEntry, ReadFilter } from '../contract.ts';
 import { type BlockHeader, blockFacts, decodeBlock, type Head } from './format.ts';
 import type { BlockRow, BlockSource, HeaderRow } from './store.ts';
 
@@ -37,6 +37,26 @@ export class LogReader {
 
   /** Yields the entries from `index` on, which MUST be retained. */
   async *read(index: number, filter?: ReadFilter): AsyncGenerator<JournalEntry> {
+    for await (const { segment, row, next } of this.#chain(index, filter))
+      if (row.isLost || !(filter && headerOf(row).callsOnly))
+        yield* this.#entriesOf(segment, row).slice(next - row.first);
+  }
+
+  /** Yields the blocks from the one that has the entry `index` on, which MUST be retained. */
+  async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
+    for await (const { segment, row } of this.#chain(index)) {
+      const { digest, count } = headerOf(row);
+      // `#entriesOf` rejects a block that was changed, and placeholders that say more than they may.
+      if (row.isLost || hash('sha256', row.data) !== digest) this.#entriesOf(segment, row);
+      yield { first: row.first, count, data: row.data };
+    }
+  }
+
+  /**
+   * Yields blocks whose headers are authentic, and follow one another. Their data is not checked yet. `next`
+   * is the first index that the reader lacks.
+   */
+  async *#chain(index: number, filter?: ReadFilter): AsyncGenerator<{ segment: number; row: BlockRow; next: number }> {
     let previous: string | undefined;
     for (let next = index; next < this.#head().size; ) {
       const segment = await this.#segmentOf(next);
@@ -54,8 +74,7 @@ export class LogReader {
           (previous ?? header.previous) === header.previous && (end !== size || link === last);
         if (link && !(isChained && this.#parts.isKnown?.(row) !== false))
           throw damaged(`entry ${next} belongs to another history`);
-        if (!(link && filter && header.callsOnly))
-          yield* this.#entriesOf(segment, row).slice(next - row.first);
+        yield { segment, row, next };
         [next, previous] = [end, link];
       }
     }

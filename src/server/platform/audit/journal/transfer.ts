@@ -64,8 +64,6 @@ export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
   readonly segments: readonly number[];
   /** They MUST be the same in every attempt, in order from `first` on. */
   readonly entries: AsyncIterable<JournalEntry>;
-  /** Called with the journal's size when it has all entries, before the import is complete. */
-  readonly imported?: (size: number) => Promise<void>;
 }
 
 /**
@@ -99,6 +97,5 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
     bytes += recordSize(entry);
   }
   await flush();
-  await log.imported?.(stored.head.size);
   await flush({ isImporting: undefined, imported: stored.head.size });
 }

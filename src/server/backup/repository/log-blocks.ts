@@ -1,0 +1,84 @@
+/**
+ * The journal's blocks as a backup stores them: docs/internals/formats/backup-repository.md, "The journal".
+ *
+ * A frame has a block's compressed bytes, but not its header or its MAC. So it depends on neither the store
+ * nor the seal. The MAC of an archive covers the frames in its records, and the names of its log files, each
+ * of which contains the file's hash.
+ */
+
+import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
+import type { JournalBlock, JournalEntry } from '../../platform/audit/contract.ts';
+import { decodeBlock } from '../../platform/audit/journal/format.ts';
+import { BackupError } from '../errors.ts';
+
+const FRAME_HEAD = 17;
+/** This bounds the memory that a hostile frame can take. A block has at most half as much. */
+const MAX_DATA = 2 * 1024 * 1024;
+
+export interface LogFrame extends JournalBlock {
+  /** Whether the block is the first of a segment. Retention removes whole segments, also after a restore. */
+  readonly beginsSegment: boolean;
+}
+
+/** A file with the frames of the entries from `first` on. `end` is exclusive. */
+export interface LogFile {
+  readonly first: number;
+  readonly end: number;
+  readonly sha256: string;
+}
+
+const digits = (index: number): string => String(index).padStart(12, '0');
+
+export const logFilePath = ({ first, end, sha256 }: LogFile): string =>
+  `${JOURNAL_FOLDER}/${digits(first)}-${digits(end)}-${sha256}`;
+
+/** Returns undefined unless the path is that of a log file. */
+export function parseLogFilePath(path: string): LogFile | undefined {
+  const [, first, end, sha256] = /^journal\/(\d{12})-(\d{12})-([0-9a-f]{64})$/.exec(path) ?? [];
+  return sha256 === undefined ? undefined : { first: Number(first), end: Number(end), sha256 };
+}
+
+export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame): Buffer {
+  const head = Buffer.alloc(FRAME_HEAD);
+  head.writeBigUInt64BE(BigInt(first), 0);
+  head.writeUInt32BE(count, 8);
+  head.writeUInt8(Number(beginsSegment), 12);
+  head.writeUInt32BE(data.length, 13);
+  return Buffer.concat([head, data]);
+}
+
+const malformed = (): BackupError => new BackupError('damaged', 'a block of the audit log is damaged');
+
+/** Yields the frames of a stream of bytes. Rejects with BackupError `damaged`. */
+export async function* readLogFrames(
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+): AsyncGenerator<LogFrame> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= FRAME_HEAD) {
+      const size = rest.readUInt32BE(13);
+      if (size > MAX_DATA) throw malformed();
+      if (rest.length < FRAME_HEAD + size) break;
+      yield {
+        first: Number(rest.readBigUInt64BE(0)),
+        count: rest.readUInt32BE(8),
+        beginsSegment: rest.readUInt8(12) === 1,
+        data: rest.subarray(FRAME_HEAD, FRAME_HEAD + size),
+      };
+      rest = rest.subarray(FRAME_HEAD + size);
+    }
+  }
+  if (rest.length > 0) throw malformed();
+}
+
+/** Decompresses a block. Throws BackupError `damaged`. */
+export function entriesOfBlock({ first, count, data }: JournalBlock): readonly JournalEntry[] {
+  try {
+    const events = decodeBlock(data);
+    if (events.length === count) return events.map((event, i) => ({ ...event, index: first + i }));
+  } catch {
+    // The bytes are not a block, which is reported like a wrong count.
+  }
+  throw malformed();
+}
