@@ -15,9 +15,15 @@ import type { Log } from '../../base/log.ts';
 import { type JournalEntry, JournalError } from '../platform/audit/contract.ts';
 import { type LogParts, readHead } from '../platform/audit/journal/head.ts';
 import { importLog } from '../platform/audit/journal/transfer.ts';
+import {
+  findRestoredLog,
+  listRestoredSegments,
+  RESTORED_FRAMES,
+  RESTORED_LOG,
+  readRestoredLog,
+} from './restored-log.ts';
 import { checkChain, checkLeaf, type Leaves } from './segments/check-segments.ts';
 import { KEPT_FILE } from './segments/read-segments.ts';
-import { findRestoredLog, listRestoredSegments, RESTORED_FRAMES, RESTORED_LOG, readRestoredLog } from './restored-log.ts';
 
 export interface JournalConversion extends LogParts {
   readonly folder: string;
@@ -42,7 +48,9 @@ const PROGRESS_EVERY = 100_000;
  */
 export async function convertJournal(parts: JournalConversion): Promise<void> {
   const { folder, store } = parts;
-  const names = (await listIfExists(folder)).filter((name) => SEGMENT_FILE.test(name) || OTHER_FILES.includes(name));
+  const names = (await listIfExists(folder)).filter(
+    (name) => SEGMENT_FILE.test(name) || OTHER_FILES.includes(name),
+  );
   if (names.length === 0) return;
   const head = (await store.readHead()) && (await readHead(parts)).head;
   if (head === undefined || head.isImporting) await importFiles(parts);

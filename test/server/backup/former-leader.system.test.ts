@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
+import { type CopySource, writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { copyName, listCopies } from '../../../src/server/backup/repository/repository.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';

@@ -26,7 +26,9 @@ async function bytesIn(folder: string, ending = ''): Promise<number> {
 test('the vector of a log file is read, written and named as the format says', async () => {
   const vector = readVectors<Record<'envelope' | 'body' | 'file' | 'path', string>>('backup-log');
   const file = Buffer.from(hex(vector.file));
-  const [frame = assert.fail()] = await Array.fromAsync(readLogFrames([file.subarray(0, 9), file.subarray(9)]));
+  const [frame = assert.fail()] = await Array.fromAsync(
+    readLogFrames([file.subarray(0, 9), file.subarray(9)]),
+  );
   assert.deepEqual(
     entriesOfBlock(frame).map(({ index, envelope, body }) => [index, `${envelope}`, `${body}`]),
     [[7, vector.envelope, vector.body]],

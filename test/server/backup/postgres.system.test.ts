@@ -42,7 +42,11 @@ async function onPostgres(t: TestContext) {
         await beforeCut?.();
         return database.journalStore().cut();
       };
-      Object.assign(site.source, { store, journal, cut: () => cutInstant({ store: { cut }, journal, authenticator }) });
+      Object.assign(site.source, {
+        store,
+        journal,
+        cut: () => cutInstant({ store: { cut }, journal, authenticator }),
+      });
       return site.open();
     },
     /** Restores into files, whose hashes are checked when they are read. */

@@ -1,7 +1,6 @@
 /** Writes segment files as version 0.3.0 did. */
 import { writeFile } from 'node:fs/promises';
 import { ERASED, FRAME_HEAD } from '../../../src/server/convert/segments/frames.ts';
-import { ENVELOPE_AT } from '../../../src/server/convert/segments/segment-reader.ts';
 import {
   chainStart,
   encodeSegmentHeader,
@@ -10,6 +9,7 @@ import {
   KINDS,
   segmentPath,
 } from '../../../src/server/convert/segments/segment-file.ts';
+import { ENVELOPE_AT } from '../../../src/server/convert/segments/segment-reader.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
 import { leafHash, SALT_SIZE } from '../../../src/verify/log/entry.ts';
 import { NODE } from '../platform/audit/sample.ts';

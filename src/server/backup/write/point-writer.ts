@@ -24,9 +24,9 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { isOfEarlierSeal, openAuthentic, readContentRows } from './authentic.ts';
 import { ContentWriter } from './content.ts';
+import { writeBlocks, writeLogFiles } from './log-copy.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';
-import { writeBlocks, writeLogFiles } from './log-copy.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;

@@ -129,7 +129,7 @@ export interface ServerJournal extends Journal, AccountLog {
   readonly failure: JournalError | undefined;
   /** Protects the entries from `index` on against retention. */
   keepFrom(index: number): void;
-  /** Yields verified blocks, from the one that has the entry `index` on. It yields none if that has expired. */
+  /** Yields verified blocks, from the one with the entry `index` on, unless that has expired. */
   readBlocks(index: number): AsyncIterable<JournalBlock>;
 }
 

@@ -56,7 +56,10 @@ export class LogReader {
    * Yields blocks whose headers are authentic, and follow one another. Their data is not checked yet. `next`
    * is the first index that the reader lacks.
    */
-  async *#chain(index: number, filter?: ReadFilter): AsyncGenerator<{ segment: number; row: BlockRow; next: number }> {
+  async *#chain(
+    index: number,
+    filter?: ReadFilter,
+  ): AsyncGenerator<{ segment: number; row: BlockRow; next: number }> {
     let previous: string | undefined;
     for (let next = index; next < this.#head().size; ) {
       const segment = await this.#segmentOf(next);
