@@ -46,8 +46,8 @@ export const regionalKinds: readonly ExamineKind[] = [
     name: (snapshot) => snapshot.SnapshotId,
     arn: (name, { account, region }) => `arn:${account.partition}:ec2:${region}::snapshot/${name}`,
     key: (snapshot) => keyIf(snapshot.Encrypted, snapshot.KmsKeyId),
-    async openings({ KmsKeyId }, snapshot) {
-      if (await isUnderKeyOfAws(KmsKeyId, snapshot)) return [];
+    async openings({ Encrypted, KmsKeyId }, snapshot) {
+      if (Encrypted && (await isUnderKeyOfAws(KmsKeyId, snapshot))) return [];
       const { name, scope } = snapshot;
       const answer = await scope.call('ec2:DescribeSnapshotAttribute', {
         SnapshotId: name,
