@@ -351,8 +351,11 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 
 ### What differs
 
-- Logging, notifications, replication, websites, acceleration and payment by the requester are refused with an explicit error
-  (\`PutBucketLogging\` and so on), unless a request only switches them off.
+- Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,
+  Intelligent-Tiering, metrics, analytics and acceleration. No object changes its storage class, and no metric or export is written.
+  The expiry in a rule with transitions works. A bucket's configurations of one kind can have 128 KiB in all.
+- Replication, access logging, notifications, websites, inventories and Requester Pays would mislead about protection or data. They are
+  refused by name (\`PutBucketLogging\` and so on). A request that only switches one off succeeds, except for inventories.
 - CORS: an answer has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
 - DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.

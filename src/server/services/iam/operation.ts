@@ -22,8 +22,13 @@ const IAM_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 interface IamOperation<Input, Output, Found> {
   readonly on: EntityResolver<Input, Found>;
   readonly readOnly: boolean;
+  /** The input members that fail as unsupported. */
+  readonly refuses?: readonly (keyof Input)[];
   run(input: Input, call: IamCall, found: Found, iam: Iam): MaybePromise<Output>;
 }
+
+const membersOf = <N extends NameIn<typeof model>>(name: N) =>
+  Object.keys(model.operations[name].input.members) as (keyof InputOf<typeof model, N> & string)[];
 
 const define = operationsOf<typeof model, Iam>();
 
@@ -34,12 +39,12 @@ const define = operationsOf<typeof model, Iam>();
  */
 export const operation = <N extends NameIn<typeof model>, Found>(
   name: N,
-  { on, readOnly, run }: IamOperation<InputOf<typeof model, N>, OutputOf<typeof model, N>, Found>,
+  { on, readOnly, refuses, run }: IamOperation<InputOf<typeof model, N>, OutputOf<typeof model, N>, Found>,
 ) =>
   define<N, Iam>(name, {
     readOnly,
-    accepts: 'all',
-    audit: Object.keys(model.operations[name].input.members) as (keyof InputOf<typeof model, N> & string)[],
+    accepts: refuses ? membersOf(name).filter((member) => !refuses.includes(member)) : 'all',
+    audit: membersOf(name),
     async on(input, call, shared) {
       refuseOwnSession(call.caller);
       const iam: Iam = { ...shared, directory: new CallDirectory(shared.rows) };

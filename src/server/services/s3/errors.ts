@@ -31,6 +31,8 @@ export const noSuchLifecycle = (bucket: string): RestXmlError =>
   error(404, 'NoSuchLifecycleConfiguration')('The lifecycle configuration does not exist', {
     BucketName: bucket,
   });
+export const noSuchConfiguration = (): RestXmlError =>
+  error(404, 'NoSuchConfiguration')('The specified configuration does not exist.');
 export const noSuchTagSet = (bucket: string): RestXmlError =>
   error(404, 'NoSuchTagSet')('The TagSet does not exist', { BucketName: bucket });
 export const invalidTag = (message: string, key: string, value?: string): RestXmlError =>

@@ -5,6 +5,7 @@ import { abortMultipartUpload } from './operations/abort-multipart-upload.ts';
 import { unchangedSettings } from './operations/bucket-settings.ts';
 import { completeMultipartUpload } from './operations/complete-multipart-upload.ts';
 import { copyObject } from './operations/copy-object.ts';
+import { costSettings } from './operations/cost-settings.ts';
 import { createBucket } from './operations/create-bucket.ts';
 import { createMultipartUpload } from './operations/create-multipart-upload.ts';
 import { deleteAccountPublicAccessBlock } from './operations/delete-account-public-access-block.ts';
@@ -139,6 +140,7 @@ export const operationTable: readonly S3Operation[] = [
   listTagsForResource,
   tagResource,
   untagResource,
+  ...costSettings,
   ...refusedSettings,
   ...unchangedSettings,
 ];

@@ -254,7 +254,18 @@ const bodies: Readonly<Record<string, string>> = {
   CreateBucket: xml('CreateBucketConfiguration', xml('LocationConstraint', 'eu-west-1') + xml('Tags', TAG)),
   DeleteObjects: xml('Delete/Object/Key', 'a'),
   PutAccountPublicAccessBlock: BLOCK,
-  PutBucketAccelerateConfiguration: xml('AccelerateConfiguration'),
+  PutBucketAccelerateConfiguration: xml('AccelerateConfiguration/Status', 'Enabled'),
+  PutBucketAnalyticsConfiguration: xml(
+    'AnalyticsConfiguration',
+    xml('Id', '1') + xml('StorageClassAnalysis'),
+  ),
+  PutBucketIntelligentTieringConfiguration: xml(
+    'IntelligentTieringConfiguration',
+    xml('Id', '1') +
+      xml('Status', 'Enabled') +
+      xml('Tiering', xml('AccessTier', 'ARCHIVE_ACCESS') + xml('Days', '90')),
+  ),
+  PutBucketMetricsConfiguration: xml('MetricsConfiguration/Id', '1'),
   PutBucketCors: xml('CORSConfiguration/CORSRule', xml('AllowedMethod', 'GET') + xml('AllowedOrigin', '*')),
   PutBucketEncryption: xml(
     'ServerSideEncryptionConfiguration/Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm',
@@ -334,7 +345,7 @@ function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: 
   if (marker?.[0] === 'tags/') return '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Asample?tagKeys=env';
   if (on === 'account') return `/v20180820/${marker?.[0]}`;
   const numbers = query.filter((name) =>
-    [requires, 'prefix', 'delimiter', 'max-keys', 'partNumber'].includes(name),
+    [requires, 'id', 'prefix', 'delimiter', 'max-keys', 'partNumber'].includes(name),
   );
   const parameters = new URLSearchParams(numbers.map((name): [string, string] => [name, '1']));
   if (marker !== undefined) parameters.set(marker[0], marker[1] ?? '1');

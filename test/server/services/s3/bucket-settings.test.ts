@@ -141,7 +141,8 @@ test('unsupported settings are refused with an error that names them, but can be
     ],
     ['replication', '<ReplicationConfiguration><Role>r</Role></ReplicationConfiguration>', 501],
     ['website', '<WebsiteConfiguration/>', 501],
-    ['accelerate', '<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>', 501],
+    ['inventory&id=a', '<InventoryConfiguration/>', 501],
+    ['abac', '<AbacStatus/>', 501],
     [
       'requestPayment',
       '<RequestPaymentConfiguration><Payer>BucketOwner</Payer></RequestPaymentConfiguration>',
@@ -156,6 +157,30 @@ test('unsupported settings are refused with an error that names them, but can be
   assert.equal((await s3('DELETE', '/bucket?website')).status, 204);
   assert.equal((await s3('DELETE', '/bucket?replication')).status, 204);
   assert.equal((await s3('HEAD', '/bucket')).status, 200);
+});
+
+const transition = (days: number, storageClass: string): string =>
+  `<Transition><Days>${days}</Days><StorageClass>${storageClass}</StorageClass></Transition>`;
+
+test('configurations without effect are validated, bounded, listed in pages, and deleted with the bucket', async () => {
+  const put = (id: string, inner = '') =>
+    s3('PUT', `/costs?metrics&id=${id}`, {
+      body: `<MetricsConfiguration><Id>${id}</Id>${inner}</MetricsConfiguration>`,
+    });
+  await s3('PUT', '/costs');
+  for (let id = 100; id <= 200; id++) assert.equal((await put(String(id))).status, 204);
+  const [, token] = /<NextContinuationToken>(.*?)</.exec((await s3('GET', '/costs?metrics')).text) ?? [];
+  const { text } = await s3('GET', `/costs?metrics&continuation-token=${token}`);
+  assert.deepEqual(text.match(/<Id>\d+/g), ['<Id>200']);
+  const large = `<Filter><Prefix>${'a'.repeat(60_000)}</Prefix></Filter>`;
+  const codes = await Array.fromAsync(['a', 'b', 'c'], async (id) => (await put(id, large)).code);
+  assert.deepEqual(codes, [undefined, undefined, 'TooManyConfigurations']);
+  assert.equal((await put('d', '<Filter><Prefix/><And/></Filter>')).code, 'MalformedXML');
+  assert.equal((await s3('DELETE', '/costs?metrics&id=a')).status, 204);
+  await refused([404, 'NoSuchConfiguration'], 'DELETE', '/costs?metrics&id=a');
+  await s3('DELETE', '/costs');
+  await s3('PUT', '/costs');
+  await refused([404, 'NoSuchConfiguration'], 'GET', '/costs?metrics&id=b');
 });
 
 describe('object tags', () => {
@@ -300,12 +325,15 @@ describe('lifecycle rules', () => {
       [400, 'InvalidArgument', [`<ID>a</ID>${all}${days(1)}`, `<ID>a</ID>${all}${days(2)}`]],
       [400, 'InvalidArgument', [`<ID>${'a'.repeat(256)}</ID>${all}${days(1)}`]],
       [400, 'InvalidRequest', [all]],
-      [
-        501,
-        'NotImplemented',
-        [`${all}<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>`],
-      ],
+      [400, 'MalformedXML', [all + transition(1, 'STANDARD')]],
+      [400, 'InvalidArgument', [all + transition(29, 'STANDARD_IA')]],
+      [400, 'InvalidArgument', [all + transition(5, 'GLACIER') + days(5)]],
+      [400, 'InvalidArgument', [all + transition(5, 'GLACIER') + transition(4, 'DEEP_ARCHIVE')]],
+      [400, 'InvalidRequest', [all + transition(1, 'GLACIER') + transition(2, 'GLACIER')]],
     ];
+    await s3('PUT', '/bucket?lifecycle', rules(`<ID>both</ID>${all}${transition(0, 'GLACIER')}${days(9)}`));
+    const written = await s3('PUT', '/bucket/expiring', { body: 'x' });
+    assert.match(String(written.headers['x-amz-expiration']), /rule-id="both"/);
     for (const [status, code, of] of wrong)
       await refused([status, code], 'PUT', '/bucket?lifecycle', rules(...of));
     assert.equal((await s3('DELETE', '/bucket?lifecycle')).status, 204);

@@ -65,6 +65,7 @@ function route(operation: ModelOperation): S3Operation | undefined {
     return findOperation(operationTable, method, target, copies);
   } catch (error) {
     assert.ok(error instanceof ServiceError && error.code === 'NotImplemented', operation.name);
+    if (!(operation.name in synonyms)) assert.ok(error.message.includes(operation.name), error.message);
     return undefined;
   }
 }

@@ -54,7 +54,7 @@ export const modifySnapshotAttribute = operation('ModifySnapshotAttribute', {
   readOnly: false,
   async run(input, call, found, { rows }) {
     requirePermissionAttribute(input.Attribute);
-    if (!input.OperationType && (input.UserIds || !input.CreateVolumePermission))
+    if (!input.OperationType && (input.UserIds || input.GroupNames || !input.CreateVolumePermission))
       throw missingParameter('OperationType');
     const { users, groups } = requested(input, 'Add');
     if (groups.length > 0) throw unsupported('Making a snapshot public');

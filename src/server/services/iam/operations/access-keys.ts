@@ -11,7 +11,12 @@ import {
 import { accountTable } from '../../../platform/auth/accounts.ts';
 import { accessKeyDeletion } from '../../../platform/auth/directory/access-key-deletion.ts';
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
-import { alreadyExists, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
+import {
+  alreadyExists,
+  invalidInput,
+  limitExceeded,
+  noSuchEntity,
+} from '../../../platform/auth/directory/errors.ts';
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -112,8 +117,8 @@ export const updateAccessKey = operation('UpdateAccessKey', {
   readOnly: false,
   async run({ AccessKeyId, Status }, call, user, iam) {
     const stored = await requireKey(AccessKeyId, user, call, iam);
-    const status = Status === 'Active' ? 'Active' : 'Inactive';
-    await call.commit(accessKeyTable.update(stored, { ...stored.value, status }));
+    if (Status === 'Expired') throw invalidInput('The status of an access key must be Active or Inactive.');
+    await call.commit(accessKeyTable.update(stored, { ...stored.value, status: Status }));
   },
 });
 

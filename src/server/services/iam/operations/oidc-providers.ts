@@ -55,6 +55,7 @@ async function requireProvider(directory: Directory, account: AccountId, arn: st
 export const createOpenIDConnectProvider = operation('CreateOpenIDConnectProvider', {
   on: byArn(({ Url }: CreateOpenIDConnectProviderRequest, { account }) => providerArn(account, nameOf(Url))),
   readOnly: false,
+  refuses: ['ContextProvider', 'IdentityCenterInstanceArn'],
   async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     const { value, change } = await directory.create('oidc-provider', {

@@ -30,6 +30,7 @@ function trustFrom(directory: Directory, document: string): Promise<string> {
 export const createRole = operation('CreateRole', {
   on: newEntity('role', 'RoleName'),
   readOnly: false,
+  refuses: ['MaxSigninSessionDuration'],
   async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     refuseReservedPath(input.Path ?? '/');
@@ -65,6 +66,7 @@ export const getRole = operation('GetRole', {
 export const updateRole = operation('UpdateRole', {
   on: namedEntity('role', 'RoleName'),
   readOnly: false,
+  refuses: ['MaxSigninSessionDuration', 'ResetMaxSigninSessionDuration'],
   async run({ Description, MaxSessionDuration }, call, role, { directory }) {
     const changes = {
       ...(Description !== undefined && { description: Description }),

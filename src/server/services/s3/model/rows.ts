@@ -10,6 +10,7 @@ import type { Wrap } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { innerSize } from '../envelope/two-layers.ts';
 import type { CorsRule } from './buckets/cors.ts';
+import type { CostConfigurations } from './buckets/cost-configurations.ts';
 import type { Lifecycle } from './lifecycle/lifecycle.ts';
 import type { Tags } from './tags.ts';
 
@@ -71,6 +72,11 @@ export interface BucketRow {
   readonly lifecycle?: Lifecycle;
   /** Absent if versioning was never enabled. Overwritten and deleted objects are then not kept. */
   readonly versioning?: 'Enabled' | 'Suspended';
+  /** Present once a client has set it. MFA delete cannot be enabled. */
+  readonly mfaDelete?: 'Disabled';
+  /** This and `configurations` are only returned to clients, and have no effect. */
+  readonly acceleration?: 'Enabled' | 'Suspended';
+  readonly configurations?: CostConfigurations;
   /** Absent if it was never set, which means that all settings are on; null once it was deleted. */
   readonly publicAccessBlock?: PublicAccessBlock | null;
   /** Absent if it was never set, which means `BucketOwnerEnforced`; null once it was deleted. */

@@ -6,6 +6,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
+import { noSuchConfiguration } from '../errors.ts';
 import { operation, type S3Operation } from '../operation.ts';
 
 interface Setting {
@@ -22,8 +23,6 @@ type Answer =
   | { readonly code: string; readonly message: string };
 
 const none = (code: string, message: string): Answer => ({ code, message });
-const noConfiguration = none('NoSuchConfiguration', 'The specified configuration does not exist.');
-const emptyList = { IsTruncated: 'false' };
 
 const settings: readonly Setting[] = [
   {
@@ -51,12 +50,6 @@ const settings: readonly Setting[] = [
     answer: none('NoSuchWebsiteConfiguration', 'The specified bucket does not have a website configuration'),
   },
   {
-    name: 'GetBucketAccelerateConfiguration',
-    marker: 'accelerate',
-    action: 's3:GetAccelerateConfiguration',
-    answer: ['AccelerateConfiguration', {}],
-  },
-  {
     name: 'GetBucketRequestPayment',
     marker: 'requestPayment',
     action: 's3:GetBucketRequestPayment',
@@ -68,37 +61,22 @@ const settings: readonly Setting[] = [
     action: 's3:GetBucketABAC',
     answer: ['AbacStatus', { Status: 'Disabled' }],
   },
-  ...listed('IntelligentTiering', 'intelligent-tiering', 'ListBucketIntelligentTieringConfigurationsOutput'),
-  ...listed('Analytics', 'analytics', 'ListBucketAnalyticsConfigurationResult'),
-  ...listed('Inventory', 'inventory', 'ListInventoryConfigurationsResult'),
-  ...listed('Metrics', 'metrics', 'ListMetricsConfigurationsResult'),
+  {
+    name: 'GetBucketInventoryConfiguration',
+    marker: 'inventory',
+    requires: 'id',
+    query: ['id'],
+    action: 's3:GetInventoryConfiguration',
+    answer: noSuchConfiguration(),
+  },
+  {
+    name: 'ListBucketInventoryConfigurations',
+    marker: 'inventory',
+    query: ['continuation-token'],
+    action: 's3:GetInventoryConfiguration',
+    answer: ['ListInventoryConfigurationsResult', { IsTruncated: 'false' }],
+  },
 ];
-
-/** A bucket can have several of these settings: a request names one by its id, or lists all. */
-function listed(
-  kind: 'Analytics' | 'IntelligentTiering' | 'Inventory' | 'Metrics',
-  marker: string,
-  root: string,
-): readonly Setting[] {
-  const action = `s3:Get${kind}Configuration` as const;
-  return [
-    {
-      name: `GetBucket${kind}Configuration`,
-      marker,
-      requires: 'id',
-      query: ['id'],
-      action,
-      answer: noConfiguration,
-    },
-    {
-      name: `ListBucket${kind}Configurations`,
-      marker,
-      query: ['continuation-token'],
-      action,
-      answer: [root, emptyList],
-    },
-  ];
-}
 
 export const unchangedSettings: readonly S3Operation[] = settings.map(
   ({ name, marker, requires, query, action, answer }) =>

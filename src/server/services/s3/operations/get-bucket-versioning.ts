@@ -9,7 +9,7 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
   readOnly: true,
   decode: () => null,
   run(_, target) {
-    const { versioning } = assertDefined(target.bucket, 'bucket').value;
-    return { xml: ['VersioningConfiguration', versioning === undefined ? {} : { Status: versioning }] };
+    const { versioning, mfaDelete } = assertDefined(target.bucket, 'bucket').value;
+    return { xml: ['VersioningConfiguration', { Status: versioning, MfaDelete: mfaDelete }] };
   },
 });

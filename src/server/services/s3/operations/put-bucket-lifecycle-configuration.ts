@@ -43,9 +43,7 @@ export const putBucketLifecycleConfiguration = operation<Input>('PutBucketLifecy
   },
 });
 
-/**
- * The setting has no effect without transitions. It is stored because clients read it back and compare it.
- */
+/** Like transitions, the setting is stored and returned, and has no effect. */
 function parseMinimumSize(text: string = minimumSizes[0]): MinimumSize {
   const known = minimumSizes.find((size) => size === text);
   if (known === undefined) throw invalidRequest(`Invalid TransitionDefaultMinimumObjectSize found: ${text}`);

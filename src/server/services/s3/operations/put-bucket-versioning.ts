@@ -12,6 +12,7 @@ interface Input {
   readonly head: HttpHead;
   readonly body: Buffer;
   readonly status: NonNullable<BucketRow['versioning']>;
+  readonly hasMfaDelete: boolean;
 }
 
 /**
@@ -27,7 +28,7 @@ export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
   decode({ head, body }) {
     const document = parseXml(body, 'VersioningConfiguration').only('Status', 'MfaDelete', 'MFADelete');
     const mfa = document.one('MfaDelete') ?? document.one('MFADelete');
-    if (mfa !== undefined && mfa.token !== 'Disabled') throw notImplemented('MfaDelete');
+    if (mfa !== undefined && mfa.token !== 'Disabled') throw notImplemented('MfaDelete other than Disabled');
     const status = document.one('Status')?.token;
     if (status === undefined)
       throw new RestXmlError(
@@ -36,17 +37,17 @@ export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
         'The Versioning element must be specified',
       );
     if (status !== 'Enabled' && status !== 'Suspended') throw malformedXml();
-    return { head, body, status };
+    return { head, body, status, hasMfaDelete: mfa !== undefined };
   },
   audit: ({ status }) => ({ VersioningConfiguration: { Status: status } }),
-  async run({ head, body, status }, target, call) {
+  async run({ head, body, status, hasMfaDelete }, target, call) {
     checkDocument(head, body, 'required');
     const bucket = assertDefined(target.bucket, 'bucket');
     if (bucket.value.lock !== undefined && status !== 'Enabled')
       throw invalidBucketState(
         'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
       );
-    await changeBucket(target, { versioning: status }, call);
+    await changeBucket(target, { versioning: status, ...(hasMfaDelete && { mfaDelete: 'Disabled' }) }, call);
     return {};
   },
 });

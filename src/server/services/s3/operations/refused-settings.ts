@@ -1,6 +1,7 @@
 /**
- * Bucket settings that are not implemented. A request that disables one or sets its default succeeds, as on
- * AWS. Any other fails with NotImplemented and the name of the operation.
+ * Bucket settings that promise protection, or a copy of data or events, and are not implemented. Storing one
+ * would mislead. A request that disables one or sets its default succeeds, as on AWS. Any other fails with
+ * NotImplemented and the name of the operation. Requester Pays would shut out anonymous callers.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
@@ -59,13 +60,6 @@ const settings: readonly RefusedSetting[] = [
       RoutingRules: undefined,
     },
     needsMember: true,
-  },
-  {
-    name: 'PutBucketAccelerateConfiguration',
-    marker: 'accelerate',
-    action: 's3:PutAccelerateConfiguration',
-    root: 'AccelerateConfiguration',
-    members: { Status: 'Suspended' },
   },
   {
     name: 'PutBucketRequestPayment',

@@ -20,6 +20,7 @@ import {
   type S3Request,
 } from '../operations/shared/request.ts';
 import { isIgnored, isSupported, readParameters } from './ignored-headers.ts';
+import { unsupportedOperation } from './unsupported-operations.ts';
 
 /** Headers that every operation supports. Signatures and bodies are checked elsewhere. */
 const commonHeaders: SupportedHeaders = {
@@ -66,11 +67,15 @@ export function findOperation(
       (marker[1] ?? query.get(marker[0])) === query.get(marker[0]),
   );
   const found = marked ?? candidates.find(({ marker }) => marker === undefined);
-  if (found === undefined && on === 'account') throw notImplemented([...query.keys()].join());
-  if (found === undefined) throw notAllowed(method);
+  if (found === undefined && on === 'account')
+    throw notImplemented(`${method} ${[...query.keys()].join()} of S3 Control`);
+  if (found === undefined)
+    throw notAllowed(method, unsupportedOperation(method, query) ?? `this ${method} request`);
   for (const [name, value] of query) {
-    if (name.toLowerCase() === QUERY_HASH && value !== UNSIGNED) throw notImplemented(name);
-    if (!isKnown(found, name)) throw notImplemented(name);
+    if (name.toLowerCase() === QUERY_HASH && value !== UNSIGNED)
+      throw notImplemented(`the parameter ${name} with a hash`);
+    if (!isKnown(found, name))
+      throw notImplemented(unsupportedOperation(method, query) ?? `the parameter ${name} of ${found.name}`);
   }
   return found;
 }
@@ -106,8 +111,8 @@ export const oldSignature = (): RestXmlError =>
     'The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.',
   );
 
-const notAllowed = (method: string): RestXmlError =>
-  ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].includes(method) ? notImplemented(method) : methodNotAllowed();
+const notAllowed = (method: string, what: string): RestXmlError =>
+  ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].includes(method) ? notImplemented(what) : methodNotAllowed();
 
 /**
  * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless.
@@ -123,7 +128,7 @@ export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head
     // ACL headers are checked after authorisation, in model/buckets/acl.ts.
     if (ACL in supported && isAclHeader(name)) continue;
     if (!(ENCRYPTION in supported)) refuseEncryption(name, value);
-    throw notImplemented(name in supported ? `${name}: ${value}` : name);
+    throw notImplemented(`the header ${name in supported ? `${name}: ${value}` : name} of ${row.name}`);
   }
 }
 

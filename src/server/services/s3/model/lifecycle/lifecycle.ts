@@ -2,8 +2,9 @@
 import { DAY_MS, parseIsoDate } from '../../../../../base/clock.ts';
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../../platform/api/rest-xml/xml.ts';
-import { invalidArgument, invalidRequest, notImplemented } from '../../errors.ts';
+import { invalidArgument, invalidRequest } from '../../errors.ts';
 import { objectTagLimit, parseTagList, type Tags } from '../tags.ts';
+import { checkTransitions, type Transition } from './transitions.ts';
 
 /** Selects the objects of a rule. An object must meet all conditions. */
 export interface LifecycleFilter {
@@ -31,6 +32,9 @@ export interface LifecycleRule {
   readonly noncurrent?: { readonly days?: number; readonly newer?: number };
   /** The number of days after which an incomplete upload is aborted. */
   readonly abandoned?: number;
+  /** The transitions of current and of noncurrent versions, which have no effect. */
+  readonly transitions?: readonly Transition[];
+  readonly noncurrentTransitions?: readonly Transition[];
 }
 
 export interface Lifecycle {
@@ -48,10 +52,7 @@ const ID_MAX = 255;
 const NEWER_MAX = 100;
 const TRANSITIONS = ['Transition', 'NoncurrentVersionTransition'];
 
-/**
- * Parses the body of PutBucketLifecycleConfiguration. Throws ServiceError for invalid rules and for
- * transitions.
- */
+/** Parses the body of PutBucketLifecycleConfiguration. Throws ServiceError for invalid rules. */
 export function parseLifecycle(document: XmlNode): readonly LifecycleRule[] {
   const rules = document.only('Rule').all('Rule').map(parseRule);
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformedXml();
@@ -63,11 +64,6 @@ export function parseLifecycle(document: XmlNode): readonly LifecycleRule[] {
 function parseRule(node: XmlNode): LifecycleRule {
   const actions = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload'];
   node.only('ID', 'Status', 'Prefix', 'Filter', ...actions, ...TRANSITIONS);
-  for (const transition of TRANSITIONS.flatMap((name) => node.all(name))) {
-    const date = transition.one('Date')?.token;
-    if (date !== undefined) parseDate(date);
-    throw notImplemented(`lifecycle rules with ${transition.name}`);
-  }
   const status = node.one('Status')?.token;
   if (status !== 'Enabled' && status !== 'Disabled') throw malformedXml();
   const filter = node.one('Filter');
@@ -77,6 +73,8 @@ function parseRule(node: XmlNode): LifecycleRule {
   if (id.length > ID_MAX)
     throw invalidArgument(`ID length should not exceed allowed limit of ${ID_MAX}`, 'ID', id);
   const [expires, noncurrent, abandoned] = actions.map((name) => node.one(name));
+  const transitions = node.all('Transition').map(parseTransition);
+  const noncurrentTransitions = node.all('NoncurrentVersionTransition').map(parseNoncurrentTransition);
   const rule = {
     id,
     isEnabled: status === 'Enabled',
@@ -84,6 +82,8 @@ function parseRule(node: XmlNode): LifecycleRule {
     ...(prefix !== undefined && { prefix }),
     ...(expires && { expires: parseExpiration(expires) }),
     ...(noncurrent && { noncurrent: parseNoncurrent(noncurrent) }),
+    ...(transitions.length > 0 && { transitions }),
+    ...(noncurrentTransitions.length > 0 && { noncurrentTransitions }),
     ...(abandoned && {
       abandoned: parseDays(
         abandoned.only('DaysAfterInitiation').one('DaysAfterInitiation'),
@@ -96,9 +96,13 @@ function parseRule(node: XmlNode): LifecycleRule {
   return rule;
 }
 
-function checkRule({ filter, expires, noncurrent, abandoned }: LifecycleRule): void {
-  if (expires === undefined && noncurrent === undefined && abandoned === undefined)
+function checkRule(rule: LifecycleRule): void {
+  const { filter, expires, noncurrent, abandoned, transitions, noncurrentTransitions } = rule;
+  if ((expires ?? noncurrent ?? abandoned ?? transitions ?? noncurrentTransitions) === undefined)
     throw invalidRequest('At least one action needs to be specified in a rule.');
+  checkTransitions('', transitions ?? [], expires && 'markers' in expires ? undefined : expires);
+  const days = noncurrent?.days;
+  checkTransitions('NoncurrentVersion', noncurrentTransitions ?? [], days === undefined ? days : { days });
   if (filter?.tags === undefined) return;
   if (abandoned !== undefined)
     throw invalidRequest('AbortIncompleteMultipartUpload cannot be specified with Tags.');
@@ -162,8 +166,16 @@ function parseBoolean(text: string): boolean {
 function parseNoncurrent(node: XmlNode): NonNullable<LifecycleRule['noncurrent']> {
   node.only('NoncurrentDays', 'NewerNoncurrentVersions');
   const days = node.one('NoncurrentDays');
-  const newer = node.one('NewerNoncurrentVersions')?.token;
+  const newer = parseNewer(node);
   if (days === undefined && newer === undefined) throw malformedXml();
+  return {
+    ...(days && { days: parseDays(days, 'NoncurrentDays', 'NoncurrentVersionExpiration') }),
+    ...(newer !== undefined && { newer }),
+  };
+}
+
+function parseNewer(node: XmlNode): number | undefined {
+  const newer = node.one('NewerNoncurrentVersions')?.token;
   const count = newer === undefined ? undefined : parseCount(newer);
   if (count !== undefined && (count === 0 || count > NEWER_MAX))
     throw invalidArgument(
@@ -171,9 +183,26 @@ function parseNoncurrent(node: XmlNode): NonNullable<LifecycleRule['noncurrent']
       'NewerNoncurrentVersions',
       newer,
     );
+  return count;
+}
+
+function parseTransition(node: XmlNode): Transition {
+  const storageClass = node.only('Days', 'Date', 'StorageClass').one('StorageClass')?.token ?? '';
+  const days = node.one('Days')?.token;
+  const date = node.one('Date')?.token;
+  if ((days === undefined) === (date === undefined)) throw malformedXml();
   return {
-    ...(days && { days: parseDays(days, 'NoncurrentDays', 'NoncurrentVersionExpiration') }),
-    ...(count !== undefined && { newer: count }),
+    storageClass,
+    ...(days === undefined ? { date: parseDate(date ?? '') } : { days: parseCount(days) }),
+  };
+}
+
+function parseNoncurrentTransition(node: XmlNode): Transition {
+  const newer = parseNewer(node.only('NoncurrentDays', 'NewerNoncurrentVersions', 'StorageClass'));
+  return {
+    storageClass: node.one('StorageClass')?.token ?? '',
+    days: parseCount(node.one('NoncurrentDays')?.token ?? ''),
+    ...(newer !== undefined && { newer }),
   };
 }
 
@@ -192,12 +221,16 @@ function parseCount(text: string): number {
 
 /** Returns the body of a GetBucketLifecycleConfiguration response. */
 export const lifecycleXml = (rules: readonly LifecycleRule[]): XmlElement => ({
-  Rule: rules.map(({ id, isEnabled, filter, prefix, expires, noncurrent, abandoned }) => ({
+  Rule: rules.map(({ id, isEnabled, filter, prefix, expires, noncurrent, abandoned, ...rule }) => ({
     ...(expires && { Expiration: expirationXml(expires) }),
     ID: id,
     ...(prefix !== undefined && { Prefix: prefix }),
     ...(filter && { Filter: filter.and ? { And: filterXml(filter) } : filterXml(filter) }),
     Status: isEnabled ? 'Enabled' : 'Disabled',
+    Transition: rule.transitions?.map((each) => transitionXml(each, 'Days')),
+    NoncurrentVersionTransition: rule.noncurrentTransitions?.map((each) =>
+      transitionXml(each, 'NoncurrentDays'),
+    ),
     ...(noncurrent && {
       NoncurrentVersionExpiration: {
         ...(noncurrent.days !== undefined && { NoncurrentDays: String(noncurrent.days) }),
@@ -208,6 +241,12 @@ export const lifecycleXml = (rules: readonly LifecycleRule[]): XmlElement => ({
       AbortIncompleteMultipartUpload: { DaysAfterInitiation: String(abandoned) },
     }),
   })),
+});
+
+const transitionXml = (transition: Transition, daysName: string): XmlElement => ({
+  ...('days' in transition ? { [daysName]: String(transition.days) } : expirationXml(transition)),
+  NewerNoncurrentVersions: transition.newer?.toString(),
+  StorageClass: transition.storageClass,
 });
 
 function expirationXml(expires: NonNullable<LifecycleRule['expires']>): XmlElement {

@@ -1,0 +1,58 @@
+/**
+ * Transitions between storage classes (S3 user guide, "Transitioning objects using Amazon S3 Lifecycle").
+ * They only change AWS's bill, so they are validated, stored and returned, and no object is ever moved.
+ */
+import { malformedXml } from '../../../../platform/api/rest-xml/xml.ts';
+import { invalidArgument, invalidRequest } from '../../errors.ts';
+
+/** An age in days, or a date in milliseconds since the epoch. */
+export type Due = { readonly days: number } | { readonly date: number };
+
+export type Transition = Due & {
+  readonly storageClass: string;
+  /** The number of most recent noncurrent versions that are exempt. */
+  readonly newer?: number;
+};
+
+/** The storage classes in the order in which an object can pass through them. */
+const classes = ['STANDARD_IA', 'INTELLIGENT_TIERING', 'ONEZONE_IA', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'];
+const INFREQUENT_ACCESS_DAYS = 30;
+
+const timeOf = (due: Due): number => ('days' in due ? due.days : due.date);
+
+/**
+ * Checks a rule's transitions of current or of noncurrent versions against each other, and against the expiry
+ * of those versions. Throws MalformedXML, InvalidArgument or InvalidRequest.
+ */
+export function checkTransitions(
+  kind: '' | 'NoncurrentVersion',
+  transitions: readonly Transition[],
+  expiry: Due | undefined,
+): void {
+  const action = `${kind}Transition`;
+  if (transitions.some(({ storageClass }) => !classes.includes(storageClass))) throw malformedXml();
+  if (new Set(transitions.map(({ storageClass }) => storageClass)).size < transitions.length)
+    throw invalidRequest(`'StorageClass' must be different for '${action}' actions in same 'Rule'`);
+  if (new Set([...transitions, ...(expiry ? [expiry] : [])].map((due) => 'days' in due)).size > 1)
+    throw invalidRequest(
+      "Found mixed 'Date' and 'Days' based Expiration and Transition actions in lifecycle rule",
+    );
+  const ordered = classes.flatMap((name) => transitions.filter(({ storageClass }) => storageClass === name));
+  for (const [i, transition] of ordered.entries()) {
+    const { storageClass } = transition;
+    const member = 'date' in transition ? 'Date' : kind === '' ? 'Days' : 'NoncurrentDays';
+    const refuse = (message: string) => invalidArgument(`'${member}' in ${message}`, member);
+    const least = storageClass.endsWith('_IA') ? INFREQUENT_ACCESS_DAYS : 0;
+    if ('days' in transition && transition.days < least)
+      throw refuse(
+        `${action} action must be greater than or equal to ${least} for storageClass '${storageClass}'`,
+      );
+    const previous = ordered[i - 1];
+    if (previous !== undefined && timeOf(transition) <= timeOf(previous))
+      throw refuse(
+        `the '${action}' action for StorageClass '${storageClass}' must be greater than '${member}' in the '${action}' action for StorageClass '${previous.storageClass}'`,
+      );
+    if (expiry !== undefined && timeOf(expiry) <= timeOf(transition))
+      throw refuse(`the ${kind}Expiration action must be greater than '${member}' in the ${action} action`);
+  }
+}

@@ -1,0 +1,35 @@
+/** The operations of S3's model that have no handler, so that a refusal can name them. */
+import type { RequestTarget } from '../operations/shared/request.ts';
+
+/** By the query parameter that selects them, and then by method. */
+const operations: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  abac: { PUT: 'PutBucketAbac' },
+  annotation: {
+    GET: 'GetObjectAnnotation and ListObjectAnnotations',
+    PUT: 'PutObjectAnnotation',
+    DELETE: 'DeleteObjectAnnotation',
+  },
+  inventory: { PUT: 'PutBucketInventoryConfiguration', DELETE: 'DeleteBucketInventoryConfiguration' },
+  metadataAnnotationTable: { PUT: 'UpdateBucketMetadataAnnotationTableConfiguration' },
+  metadataConfiguration: {
+    GET: 'GetBucketMetadataConfiguration',
+    POST: 'CreateBucketMetadataConfiguration',
+    DELETE: 'DeleteBucketMetadataConfiguration',
+  },
+  metadataInventoryTable: { PUT: 'UpdateBucketMetadataInventoryTableConfiguration' },
+  metadataJournalTable: { PUT: 'UpdateBucketMetadataJournalTableConfiguration' },
+  metadataTable: {
+    GET: 'GetBucketMetadataTableConfiguration',
+    POST: 'CreateBucketMetadataTableConfiguration',
+    DELETE: 'DeleteBucketMetadataTableConfiguration',
+  },
+  renameObject: { PUT: 'RenameObject' },
+  restore: { POST: 'RestoreObject' },
+  select: { POST: 'SelectObjectContent' },
+  session: { GET: 'CreateSession' },
+  torrent: { GET: 'GetObjectTorrent' },
+};
+
+/** Returns the name of the unsupported operation that a request asks for, if there is one. */
+export const unsupportedOperation = (method: string, query: RequestTarget['query']): string | undefined =>
+  Object.entries(operations).find(([marker, names]) => query.has(marker) && method in names)?.[1][method];

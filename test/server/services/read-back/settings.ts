@@ -1,0 +1,215 @@
+/** A valid request for each operation that writes a setting, and the operation that reads the setting. */
+import { policyOf } from '../../../support/any-service.ts';
+import { ACCOUNT, ALLOW_ALL, IAM, Tags } from '../../platform/auth/sample-requests.ts';
+import type { Input } from './members.ts';
+import { s3Settings } from './s3-settings.ts';
+import { type Setting, setting } from './setting.ts';
+
+export interface Resources {
+  readonly KeyId: string;
+  readonly VolumeId: string;
+  readonly SnapshotId: string;
+  readonly ClusterId: string;
+  readonly BackupId: string;
+}
+
+const PolicyDocument = policyOf(ALLOW_ALL);
+const trust = policyOf({ Effect: 'Allow', Principal: { AWS: `${IAM}:root` }, Action: 'sts:AssumeRole' });
+const PermissionsBoundary = `${IAM}:policy/sample`;
+const boundary = { renamed: { PermissionsBoundary: 'PermissionsBoundaryArn' } };
+const OpenIDConnectProviderArn = `${IAM}:oidc-provider/sample.example.com`;
+const newTags = [{ Key: 'team', Value: 'v#' }];
+const role = { Description: 'd#', MaxSessionDuration: 7200 };
+
+const iam = {
+  ...Object.fromEntries(
+    ['User', 'Group', 'Role'].map((kind) => [
+      `iam:Put${kind}Policy`,
+      setting(`Get${kind}Policy`, { [`${kind}Name`]: 'sample', PolicyName: 'p#', PolicyDocument }),
+    ]),
+  ),
+  ...Object.fromEntries(
+    ['User', 'Role'].map((kind) => [
+      `iam:Put${kind}PermissionsBoundary`,
+      setting(`Get${kind}`, { [`${kind}Name`]: 'sample', PermissionsBoundary }, boundary),
+    ]),
+  ),
+  ...Object.fromEntries(
+    Object.entries({
+      User: { UserName: 'sample' },
+      Role: { RoleName: 'sample' },
+      InstanceProfile: { InstanceProfileName: 'sample' },
+      Policy: { PolicyArn: PermissionsBoundary },
+      OpenIDConnectProvider: { OpenIDConnectProviderArn },
+    }).map(([kind, name]) => [`iam:Tag${kind}`, setting(`List${kind}Tags`, { ...name, Tags: newTags })]),
+  ),
+  'iam:CreateUser': setting('GetUser', { UserName: 'u#', Path: '/a/', PermissionsBoundary, Tags }, boundary),
+  'iam:CreateGroup': setting('GetGroup', { GroupName: 'g#', Path: '/a/' }),
+  'iam:CreateInstanceProfile': setting('GetInstanceProfile', {
+    InstanceProfileName: 'i#',
+    Path: '/a/',
+    Tags,
+  }),
+  'iam:CreateRole': setting(
+    'GetRole',
+    { RoleName: 'r#', Path: '/a/', AssumeRolePolicyDocument: trust, PermissionsBoundary, Tags, ...role },
+    boundary,
+  ),
+  'iam:CreatePolicy': setting(
+    'GetPolicy',
+    { PolicyName: 'p#', Path: '/a/', PolicyDocument, Tags },
+    {
+      by: ({ PolicyName }) => ({ PolicyArn: `${IAM}:policy/a/${PolicyName}` }),
+      unread: { PolicyDocument: 'it is a version, as in CreatePolicyVersion' },
+    },
+  ),
+  'iam:CreatePolicyVersion': setting(
+    'GetPolicyVersion',
+    { PolicyArn: PermissionsBoundary, PolicyDocument },
+    { renamed: { PolicyDocument: 'Document', SetAsDefault: 'IsDefaultVersion' } },
+  ),
+  'iam:CreateOpenIDConnectProvider': setting(
+    'GetOpenIDConnectProvider',
+    { Url: 'https://h#.example.com', ClientIDList: ['a'], ThumbprintList: ['b'.repeat(40)], Tags },
+    { unread: { Url: 'AWS drops the scheme' } },
+  ),
+  'iam:CreateAccountAlias': setting(
+    'ListAccountAliases',
+    { AccountAlias: 'alias#' },
+    { renamed: { AccountAlias: 'AccountAliases' } },
+  ),
+  'iam:UpdateAccessKey': setting('ListAccessKeys', {
+    UserName: 'sample',
+    AccessKeyId: '@',
+    Status: 'Inactive',
+  }),
+  'iam:UpdateAssumeRolePolicy': setting(
+    'GetRole',
+    { RoleName: 'sample', PolicyDocument: trust },
+    { renamed: { PolicyDocument: 'AssumeRolePolicyDocument' } },
+  ),
+  'iam:UpdateRole': setting('GetRole', { RoleName: 'sample', ...role }),
+  'iam:UpdateRoleDescription': setting('GetRole', { RoleName: 'sample', Description: 'd#' }),
+  'iam:UpdateOpenIDConnectProviderThumbprint': setting('GetOpenIDConnectProvider', {
+    OpenIDConnectProviderArn,
+    ThumbprintList: ['c'.repeat(40)],
+  }),
+  ...Object.fromEntries(
+    ['User', 'Group'].map((kind) => [
+      `iam:Update${kind}`,
+      setting(
+        `Get${kind}`,
+        { [`${kind}Name`]: 'old', [`New${kind}Name`]: 'new', NewPath: '/b/' },
+        {
+          by: () => ({ [`${kind}Name`]: 'new' }),
+          renamed: { NewPath: 'Path', [`New${kind}Name`]: `${kind}Name` },
+        },
+      ),
+    ]),
+  ),
+};
+
+function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources) {
+  const Policy = policyOf({ ...ALLOW_ALL, Principal: { AWS: `${IAM}:root` } });
+  const aliases = { by: () => ({ KeyId }) };
+  const TargetKeyId = KeyId.split('/').at(-1);
+  const volume = { Size: 9, VolumeType: 'gp3', Iops: 3100, Throughput: 130 };
+  const volumes = { by: ({ VolumeId: id }: Input) => ({ VolumeIds: [id] }) };
+  const sharing = policyOf({
+    Effect: 'Allow',
+    Principal: { AWS: 'arn:aws:iam::111122223333:root' },
+    Action: ['cloudhsm:DescribeBackups'],
+    Resource: `arn:aws:cloudhsm:us-east-1:${ACCOUNT}:backup/${BackupId}`,
+  });
+  return {
+    'kms:CreateKey': setting(
+      'DescribeKey',
+      [
+        { Description: 'd#' },
+        { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' },
+        { Origin: 'EXTERNAL', Policy, Tags: [{ TagKey: 'a', TagValue: 'b' }] },
+        { CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' },
+      ],
+      { read: 'DescribeKey GetKeyPolicy ListResourceTags', refused: /CustomKeyStoreId|XksKeyId/ },
+    ),
+    'kms:CreateAlias': setting('ListAliases', { AliasName: 'alias/a#', TargetKeyId }, aliases),
+    'kms:UpdateAlias': setting('ListAliases', { AliasName: 'alias/old', TargetKeyId }, aliases),
+    'kms:PutKeyPolicy': setting('GetKeyPolicy', { KeyId, PolicyName: 'default', Policy }),
+    'kms:UpdateKeyDescription': setting('DescribeKey', { KeyId, Description: 'd#' }),
+    'kms:EnableKeyRotation': setting('GetKeyRotationStatus', { KeyId, RotationPeriodInDays: 100 }),
+    'kms:TagResource': setting('ListResourceTags', { KeyId, Tags: [{ TagKey: 'a', TagValue: 'v#' }] }),
+    'kms:UpdatePrimaryRegion': setting(
+      'DescribeKey',
+      { KeyId, PrimaryRegion: 'eu-west-1' },
+      { renamed: { PrimaryRegion: 'PrimaryKey.Region' } },
+    ),
+    'cloudhsm:ModifyBackupAttributes': setting('DescribeBackups', { BackupId, NeverExpires: true }),
+    'cloudhsm:ModifyCluster': setting(
+      'DescribeClusters',
+      { ClusterId, BackupRetentionPolicy: { Type: 'DAYS', Value: '33' } },
+      { refused: /HsmType/ },
+    ),
+    'cloudhsm:PutResourcePolicy': setting('GetResourcePolicy', {
+      ResourceArn: `arn:aws:cloudhsm:us-east-1:${ACCOUNT}:backup/${BackupId}`,
+      Policy: sharing,
+    }),
+    'cloudhsm:TagResource': setting('ListTags', { ResourceId: ClusterId, TagList: newTags }),
+    'ec2:CreateTags': setting(
+      'DescribeTags',
+      { Resources: [VolumeId], Tags: newTags },
+      { renamed: { Resources: 'resourceId' } },
+    ),
+    'ec2:ModifyVolume': setting('DescribeVolumes', { VolumeId, ...volume }, volumes),
+    'ec2:ModifyEbsDefaultKmsKeyId': setting('GetEbsDefaultKmsKeyId', { KmsKeyId: KeyId }),
+    'ec2:ModifySnapshotAttribute': setting(
+      'DescribeSnapshotAttribute',
+      [
+        { SnapshotId, CreateVolumePermission: { Add: [{ UserId: '111122223333' }] } },
+        { SnapshotId, Attribute: 'createVolumePermission', OperationType: 'add', UserIds: ['444455556666'] },
+      ],
+      {
+        by: () => ({ Attribute: 'createVolumePermission' }),
+        renamed: { UserIds: 'userId' },
+        unread: {
+          OperationType: 'it is an instruction',
+          'CreateVolumePermission.Remove.Group': 'it removes',
+          'CreateVolumePermission.Remove.UserId': 'it removes',
+        },
+        refused: /Group/,
+      },
+    ),
+    'xks:PutExternalKey': setting(
+      'DescribeProxy',
+      { Name: 'sample', KeyName: 'k#', KeyId, Usage: ['DECRYPT'] },
+      { renamed: { KeyId: 'KeyArn' } },
+    ),
+    'lockholm:PutAccountLaw': setting('GetAccountLaw', { Laws: ['DE'] }),
+    'lockholm:PutRootRecipient': setting('GetRootRecipient', { Recipient: '@' }),
+  };
+}
+
+export const settingsOf = (resources: Resources): Readonly<Record<string, Setting>> => ({
+  ...iam,
+  ...others(resources),
+  ...s3Settings,
+});
+
+/** The operations whose names suggest a setting, and which are not tried here. */
+export const NOT_TRIED: Readonly<Record<string, string>> = {
+  'ebs:PutSnapshotBlock': 'it writes content',
+  's3:PutObject': 'it writes content',
+  's3:UpdateObjectEncryption': 'it rewraps content',
+  's3:PutBucketAcl': 'only the ACL that every bucket has is accepted',
+  's3:PutObjectAcl': 'only the ACL that every object has is accepted',
+  's3:PutBucketLogging': 'every member is refused',
+  's3:PutBucketNotificationConfiguration': 'every member is refused',
+  's3:PutBucketReplication': 'every member is refused',
+  's3:PutBucketWebsite': 'every member is refused',
+  's3:PutAccountPublicAccessBlock': 'it is of S3 Control, and shares its parser with PutPublicAccessBlock',
+  's3:TagResource': 'it is of S3 Control, and shares its parser with PutBucketTagging',
+  'tagging:TagResources': 'acceptance.test.ts reads it back for every type of resource',
+  'kms:UpdateCustomKeyStore': 'it needs a key store, and never returns its secrets',
+  'ec2:EnableEbsEncryptionByDefault': 'it has no members',
+  'kms:EnableKey': 'it has no members but the key',
+  'iam:SetDefaultPolicyVersion': 'it has no members but the version',
+};
