@@ -12,6 +12,7 @@ import {
   notAwsNotes,
   QUESTION,
   scopeText,
+  some,
 } from '../../../custody/aws/render/words.ts';
 import { levelWords } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
@@ -36,7 +37,7 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
   const foot = [
     '',
     ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
-    ...clamp(wrapText(gapsText(report), width), 2),
+    ...clamp(wrapText(gapsText(report), width - 2), 2),
     `For evidence, remedies, prices and sources, ${page ? `open ${page}` : 'add --html FILE'}.`,
   ];
   return [...head, ...findingLines(report, width, MOST_LINES - head.length - foot.length), ...foot];
@@ -87,10 +88,12 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
   });
 }
 
+/** It counts causes, because one missing permission can affect thousands of resources. */
 function gapsText({ gaps }: AwsReport): string {
-  const [first] = groupGaps(gaps);
+  const causes = groupGaps(gaps);
+  const [reason, affected] = causes[0] ?? [];
   const always = 'Not examined: single objects, other services, and some ways of sharing.';
-  return first
-    ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'For example: ' : ''}${first[0]}. ${always}`
-    : always;
+  if (affected === undefined) return always;
+  const regions = some([...new Set(affected.map(({ region }) => region))], 2);
+  return `${count(causes.length, 'gap')}${causes.length > 1 ? ', such as' : ','} in ${regions}: ${reason}. ${always}`;
 }
