@@ -17,8 +17,11 @@ type Output<Name extends CallName> = Awaited<
 >['output'];
 export type CallResult<Name extends CallName> = Kept<(typeof calls)[Name]['keep']>;
 
-/** The part of the report that is incomplete if a call fails. */
-export type Topic = 'keys' | 'hsms' | 'data' | 'access';
+/**
+ * The part of the report that is incomplete if a call fails. No check depends on `names` alone: if an answer
+ * needs a missing name, that is recorded where it is needed.
+ */
+export type Topic = 'keys' | 'expiry' | 'hsms' | 'backups' | 'data' | 'access' | 'names';
 
 interface CallRow<Name extends CallName> {
   readonly topic: Topic;
@@ -43,11 +46,19 @@ const byMarker = ['Marker', 'Marker'] as const;
 const byNextMarker = ['Marker', 'NextMarker'] as const;
 
 const policy = { Policy: text } as const;
+const publicAccessBlock = {
+  PublicAccessBlockConfiguration: { IgnorePublicAcls: flag, RestrictPublicBuckets: flag },
+} as const;
 const rdsStorage = { StorageEncryptionType: text, KmsKeyId: text } as const;
 const rdsAttributes = [{ AttributeName: text, AttributeValues: [text] }] as const;
 
 export const calls = {
-  'ec2:DescribeRegions': { topic: 'keys', keep: { Regions: [{ RegionName: text }] } },
+  'organizations:ListAccounts': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Accounts: [{ Id: text, State: text }] },
+  },
+  'ec2:DescribeRegions': { topic: 'names', keep: { Regions: [{ RegionName: text }] } },
   'iam:ListRoles': {
     topic: 'access',
     pages: byMarker,
@@ -56,7 +67,7 @@ export const calls = {
 
   'kms:ListKeys': { topic: 'keys', pages: byNextMarker, keep: { Keys: [{ KeyArn: text }] } },
   'kms:ListAliases': {
-    topic: 'keys',
+    topic: 'names',
     pages: byNextMarker,
     keep: { Aliases: [{ AliasName: text, TargetKeyId: text }] },
   },
@@ -76,9 +87,9 @@ export const calls = {
       },
     },
   },
-  'kms:ListKeyRotations': { topic: 'keys', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
+  'kms:ListKeyRotations': { topic: 'expiry', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
   'kms:DescribeCustomKeyStores': {
-    topic: 'hsms',
+    topic: 'names',
     pages: byNextMarker,
     keep: {
       CustomKeyStores: [
@@ -104,7 +115,7 @@ export const calls = {
     keep: { Clusters: [{ ClusterId: text, State: text, Hsms: [{ HsmId: text }] }] },
   },
   'cloudhsm:DescribeBackups': {
-    topic: 'hsms',
+    topic: 'backups',
     pages: byToken,
     keep: {
       Backups: [
@@ -165,7 +176,13 @@ export const calls = {
     topic: 'access',
     action: 's3:GetBucketPublicAccessBlock',
     absent: 'NoSuchPublicAccessBlockConfiguration',
-    keep: { PublicAccessBlockConfiguration: { IgnorePublicAcls: flag, RestrictPublicBuckets: flag } },
+    keep: publicAccessBlock,
+  },
+  's3control:GetPublicAccessBlock': {
+    topic: 'access',
+    action: 's3:GetAccountPublicAccessBlock',
+    absent: 'NoSuchPublicAccessBlockConfiguration',
+    keep: publicAccessBlock,
   },
   's3:GetBucketReplication': {
     topic: 'access',
@@ -262,7 +279,7 @@ export const calls = {
   'sqs:ListQueues': { topic: 'data', mayBeEmpty: true, pages: byToken, keep: { QueueUrls: [text] } },
   'sqs:GetQueueAttributes': {
     topic: 'data',
-    keep: { Attributes: { KmsMasterKeyId: text, SqsManagedSseEnabled: text, ...policy } },
+    keep: { Attributes: { KmsMasterKeyId: text, ...policy } },
   },
   'sns:ListTopics': { topic: 'data', pages: byToken, keep: { Topics: [{ TopicArn: text }] } },
   'sns:GetTopicAttributes': { topic: 'data', keep: { Attributes: { KmsMasterKeyId: text, ...policy } } },

@@ -17,9 +17,11 @@ import * as kinesis from '@aws-sdk/client-kinesis';
 import * as kms from '@aws-sdk/client-kms';
 import * as lambda from '@aws-sdk/client-lambda';
 import * as es from '@aws-sdk/client-opensearch';
+import * as organizations from '@aws-sdk/client-organizations';
 import * as rds from '@aws-sdk/client-rds';
 import * as redshift from '@aws-sdk/client-redshift';
 import * as s3 from '@aws-sdk/client-s3';
+import * as s3control from '@aws-sdk/client-s3-control';
 import * as secretsmanager from '@aws-sdk/client-secrets-manager';
 import * as sns from '@aws-sdk/client-sns';
 import * as sqs from '@aws-sdk/client-sqs';
@@ -41,9 +43,11 @@ export const clients = {
   kms: kms.KMSClient,
   lambda: lambda.LambdaClient,
   logs: logs.CloudWatchLogsClient,
+  organizations: organizations.OrganizationsClient,
   rds: rds.RDSClient,
   redshift: redshift.RedshiftClient,
   s3: s3.S3Client,
+  s3control: s3control.S3ControlClient,
   secretsmanager: secretsmanager.SecretsManagerClient,
   sns: sns.SNSClient,
   sqs: sqs.SQSClient,
@@ -88,6 +92,7 @@ export const commands = {
   'lambda:ListFunctions': lambda.ListFunctionsCommand,
   'lambda:GetPolicy': lambda.GetPolicyCommand,
   'logs:DescribeLogGroups': logs.DescribeLogGroupsCommand,
+  'organizations:ListAccounts': organizations.ListAccountsCommand,
   'rds:DescribeDBInstances': rds.DescribeDBInstancesCommand,
   'rds:DescribeDBClusters': rds.DescribeDBClustersCommand,
   'rds:DescribeDBSnapshots': rds.DescribeDBSnapshotsCommand,
@@ -102,6 +107,7 @@ export const commands = {
   's3:GetBucketAcl': s3.GetBucketAclCommand,
   's3:GetPublicAccessBlock': s3.GetPublicAccessBlockCommand,
   's3:GetBucketReplication': s3.GetBucketReplicationCommand,
+  's3control:GetPublicAccessBlock': s3control.GetPublicAccessBlockCommand,
   'secretsmanager:ListSecrets': secretsmanager.ListSecretsCommand,
   'secretsmanager:ListSecretVersionIds': secretsmanager.ListSecretVersionIdsCommand,
   'secretsmanager:GetResourcePolicy': secretsmanager.GetResourcePolicyCommand,

@@ -159,7 +159,7 @@ function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
   ]);
   const scope = accounts.map(
     ({ id, regions, skipped }) =>
-      `Account ${id} was examined in ${regions.join(', ')}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
+      `Account ${id} was examined in ${regions.join(', ') || 'no Region'}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
   );
   return html`<h2 id="gaps">What was not examined</h2>
 ${rows.length > 0 ? html`<div class="list">${table(['Not known, because', 'Regions', 'Accounts', 'Affected'], rows)}</div>` : ''}
@@ -169,7 +169,11 @@ ${bullets([...scope, ...neverExamined])}`;
 const datedFacts = (facts: readonly DatedFact[]): Html =>
   table(
     ['Subject', 'In short', 'Source'],
-    facts.map(({ about, says, source, dated }) => [about, says, html`${source}<small>${dated}</small>`]),
+    facts.map(({ about, says, source, url, dated }) => [
+      about,
+      says,
+      html`<a href="${url}">${source}</a><small>${dated}</small>`,
+    ]),
   );
 
 function lists({ resources, keys, protections }: AwsReport): Html {

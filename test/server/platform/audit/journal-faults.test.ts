@@ -142,16 +142,15 @@ describe('maintenance', () => {
     );
   });
 
-  it('stops an import beside another writer, and reports its size once all entries are stored', async (t) => {
+  it('stops an import beside another writer, and completes it at the next attempt', async (t) => {
     const parts = await emptyStore(t);
-    const imported = t.mock.fn(async (_size: number) => undefined);
     const entries = () => ReadableStream.from([{ ...event(), index: 7 }]);
     const attempt = () =>
-      importLog(parts, { name: NODE, first: 7, segments: [7], entries: entries(), imported });
+      importLog(parts, { name: NODE, first: 7, segments: [7], entries: entries() });
     t.mock.method(parts.store, 'extend', async () => false, { times: 1 });
     await assert.rejects(attempt(), { code: 'unavailable', message: /Another process is writing/ });
     await attempt();
-    assert.deepEqual(imported.mock.calls[0]?.arguments, [8]);
+    assert.equal((await readHead(parts)).head.imported, 8);
   });
 
   it('does not open a journal whose import is unfinished', async (t) => {
