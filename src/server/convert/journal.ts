@@ -42,8 +42,7 @@ const NAMED_LOSSES = 10;
 const PROGRESS_EVERY = 100_000;
 
 /**
- * Does nothing if the folder has no such files. Rejects with BackupError, JournalError,
- * RowError, StoreError or
+ * Does nothing if the folder has no such files. Rejects with JournalError, RowError, StoreError or
  * TlogError.
  */
 export async function convertJournal(parts: JournalConversion): Promise<void> {

@@ -6,7 +6,7 @@
 import { createReadStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { entriesOfBlock, type LogFrame, readLogFrames } from '../backup/repository/log-blocks.ts';
+import { entriesOfBlock, type LogFrame, readLogFrames } from '../platform/audit/journal/backup-frames.ts';
 import type { JournalEntry } from '../platform/audit/contract.ts';
 import { readHeaders, readSegments } from './segments/read-segments.ts';
 
@@ -41,7 +41,7 @@ export async function listRestoredSegments(folder: string): Promise<readonly num
   return segments;
 }
 
-/** Yields the retained entries from `from` on. Rejects with JournalError or BackupError. */
+/** Yields the retained entries from `from` on. Rejects with JournalError. */
 export async function* readRestoredLog(folder: string, from = 0): AsyncGenerator<JournalEntry> {
   const start = Math.max(from, (await findRestoredLog(folder))?.first ?? 0);
   yield* readSegments(folder, start);

@@ -10,7 +10,7 @@ import {
   entriesOfBlock,
   logFilePath,
   readLogFrames,
-} from '../../../src/server/backup/repository/log-blocks.ts';
+} from '../../../src/server/platform/audit/journal/backup-frames.ts';
 import { listCopies } from '../../../src/server/backup/repository/repository.ts';
 import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
@@ -35,8 +35,8 @@ test('the vector of a log file is read, written and named as the format says', a
   );
   assert.deepEqual(encodeLogFrame(frame), file);
   assert.equal(logFilePath({ first: 7, end: 8, sha256: hash('sha256', file) }), vector.path);
-  await assert.rejects(Array.fromAsync(readLogFrames([file.subarray(0, -1)])), { code: 'damaged' });
-  assert.throws(() => entriesOfBlock({ ...frame, count: 2 }), { code: 'damaged' });
+  await assert.rejects(Array.fromAsync(readLogFrames([file.subarray(0, -1)])), { code: 'corrupt' });
+  assert.throws(() => entriesOfBlock({ ...frame, count: 2 }), { code: 'corrupt' });
 });
 
 test('a call costs the repository at most 1.2 times its bytes in the log, in points and after pruning', async (t) => {

@@ -2,7 +2,8 @@
 
 import { decodeRecords } from '../../convert/segments/records.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { entriesOfBlock, readLogFrames } from '../repository/log-blocks.ts';
+import { entriesOfBlock, readLogFrames } from '../../platform/audit/journal/backup-frames.ts';
+import { BackupError } from '../errors.ts';
 import type { RecordHead } from '../repository/point.ts';
 
 interface Entries {
@@ -10,13 +11,21 @@ interface Entries {
   readonly events: readonly EncodedEvent[];
 }
 
+/** Rejects with BackupError `damaged`, like any other damage to a point. */
+async function* entriesOfFrames(bytes: Buffer): AsyncGenerator<Entries> {
+  try {
+    for await (const frame of readLogFrames([bytes]))
+      yield { beginsSegment: frame.beginsSegment, events: entriesOfBlock(frame) };
+  } catch {
+    throw new BackupError('damaged', 'a point has a damaged block of the audit log');
+  }
+}
+
 /** Returns a function that yields the entries of a record. It MUST be given the point's records in order. */
 export function entryReader(): (head: RecordHead, body: Buffer) => AsyncGenerator<Entries> {
   let envelopes: Buffer | undefined;
   return async function* (head, body) {
-    if (head[0] === 'block')
-      for await (const frame of readLogFrames([body]))
-        yield { beginsSegment: frame.beginsSegment, events: entriesOfBlock(frame) };
+    if (head[0] === 'block') yield* entriesOfFrames(body);
     if (head[0] !== 'range') return;
     // In a point of 0.3.0, a range of a segment's `.log` file is always followed by the matching range of its
     // `.bodies` file. The ranges at offset 0 are their headers.

@@ -8,7 +8,7 @@ import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { encodeBlock } from '../../platform/audit/journal/format.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import { encodeLogFrame, parseLogFilePath } from '../repository/log-blocks.ts';
+import { encodeLogFrame, parseLogFilePath } from '../../platform/audit/journal/backup-frames.ts';
 import type { Point } from '../repository/point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
 import type { TargetFiles } from './target-files.ts';

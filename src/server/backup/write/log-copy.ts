@@ -25,7 +25,7 @@ import {
   type LogFile,
   logFilePath,
   parseLogFilePath,
-} from '../repository/log-blocks.ts';
+} from '../../platform/audit/journal/backup-frames.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';

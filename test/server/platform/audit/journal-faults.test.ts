@@ -145,8 +145,7 @@ describe('maintenance', () => {
   it('stops an import beside another writer, and completes it at the next attempt', async (t) => {
     const parts = await emptyStore(t);
     const entries = () => ReadableStream.from([{ ...event(), index: 7 }]);
-    const attempt = () =>
-      importLog(parts, { name: NODE, first: 7, segments: [7], entries: entries() });
+    const attempt = () => importLog(parts, { name: NODE, first: 7, segments: [7], entries: entries() });
     t.mock.method(parts.store, 'extend', async () => false, { times: 1 });
     await assert.rejects(attempt(), { code: 'unavailable', message: /Another process is writing/ });
     await attempt();

@@ -6,10 +6,9 @@
  * of which contains the file's hash.
  */
 
-import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
-import type { JournalBlock, JournalEntry } from '../../platform/audit/contract.ts';
-import { decodeBlock } from '../../platform/audit/journal/format.ts';
-import { BackupError } from '../errors.ts';
+import { JOURNAL_FOLDER } from '../../../../base/files/data-files.ts';
+import { type JournalBlock, type JournalEntry, JournalError } from '../contract.ts';
+import { decodeBlock } from './format.ts';
 
 const FRAME_HEAD = 17;
 /** This bounds the memory that a hostile frame can take. A block has at most half as much. */
@@ -47,9 +46,9 @@ export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame):
   return Buffer.concat([head, data]);
 }
 
-const malformed = (): BackupError => new BackupError('damaged', 'a block of the audit log is damaged');
+const malformed = (): JournalError => new JournalError('corrupt', 'A block of the audit log in the backup is damaged.');
 
-/** Yields the frames of a stream of bytes. Rejects with BackupError `damaged`. */
+/** Yields the frames of a stream of bytes. Rejects with JournalError `corrupt`. */
 export async function* readLogFrames(
   chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
 ): AsyncGenerator<LogFrame> {
@@ -72,7 +71,7 @@ export async function* readLogFrames(
   if (rest.length > 0) throw malformed();
 }
 
-/** Decompresses a block. Throws BackupError `damaged`. */
+/** Decompresses a block. Throws JournalError `corrupt`. */
 export function entriesOfBlock({ first, count, data }: JournalBlock): readonly JournalEntry[] {
   try {
     const events = decodeBlock(data);
