@@ -5,14 +5,14 @@ import { hash } from 'node:crypto';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { listCopies } from '../../../src/server/backup/repository/repository.ts';
+import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
 import {
   encodeLogFrame,
   entriesOfBlock,
   logFilePath,
   readLogFrames,
 } from '../../../src/server/platform/audit/journal/backup-frames.ts';
-import { listCopies } from '../../../src/server/backup/repository/repository.ts';
-import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { event } from '../platform/audit/sample.ts';
 import { setUp } from './fixture.ts';

@@ -12,13 +12,6 @@
 import { createHash } from 'node:crypto';
 import { eventAt } from '../../log/history/history.ts';
 import type { JournalBlock, ServerJournal } from '../../platform/audit/contract.ts';
-import { encodeBlock } from '../../platform/audit/journal/format.ts';
-import type { JournalStore } from '../../platform/audit/journal/store.ts';
-import { snapshotLog } from '../../platform/audit/journal/transfer.ts';
-import type { LogAuthenticator } from '../../platform/database/rows-contract.ts';
-import { BackupError, ignoreDamage } from '../errors.ts';
-import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
-import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
 import {
   encodeLogFrame,
   entriesOfBlock,
@@ -26,6 +19,13 @@ import {
   logFilePath,
   parseLogFilePath,
 } from '../../platform/audit/journal/backup-frames.ts';
+import { encodeBlock } from '../../platform/audit/journal/format.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
+import { snapshotLog } from '../../platform/audit/journal/transfer.ts';
+import type { LogAuthenticator } from '../../platform/database/rows-contract.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
+import { type ArchiveWriter, openArchive, proofRow } from '../repository/archive.ts';
+import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, listNumbered } from '../repository/repository.ts';

@@ -46,7 +46,8 @@ export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame):
   return Buffer.concat([head, data]);
 }
 
-const malformed = (): JournalError => new JournalError('corrupt', 'A block of the audit log in the backup is damaged.');
+const malformed = (): JournalError =>
+  new JournalError('corrupt', 'A block of the audit log in the backup is damaged.');
 
 /** Yields the frames of a stream of bytes. Rejects with JournalError `corrupt`. */
 export async function* readLogFrames(
