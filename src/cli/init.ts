@@ -16,7 +16,7 @@ import {
 } from './init/preflight.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
 import { nodeSteps, runSteps, serverSteps } from './init/steps.ts';
-import { showCostOfSeal, showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
+import { showCostOfSeal, showGrowthOfLog, showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
@@ -88,6 +88,7 @@ async function createServer(given: Answers, isDryRun: boolean): Promise<void> {
   if (isDryRun) print(`\n${plan.settingsText.trimEnd()}`);
   else showNextSteps(plan);
   showSecrets(plan);
+  showGrowthOfLog();
   showCostOfSeal(plan);
   showSharedDisks(plan);
 }

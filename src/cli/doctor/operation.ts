@@ -1,4 +1,7 @@
 /** Checks that the server runs, would start again, and is watched. */
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
+import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
+import { writtenFolders } from '../../server/settings/written-folders.ts';
 import { BlockList, isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -17,7 +20,7 @@ const systemctl = ({ manager }: Checkup, words: string): string => ['systemctl',
 const server: Check = (checkup) => {
   const { status, outage, command } = checkup;
   if (status !== undefined)
-    return status.Problems.map(({ Kind, Detail, Advice }) =>
+    return status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice }) =>
       problem(`${Kind} (${Detail}). ${Advice}`, /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status')),
     );
   if (outage?.isRunning) return problem(outage.reason, command('status'));
@@ -93,4 +96,18 @@ const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
   );
 };
 
-export const operationChecks = { server, settings, service, clock, monitoring };
+/** A running server also knows the disks of its database and its hosts. */
+const disks: Check = async ({ settings, status }) => {
+  const folders = writtenFolders(settings);
+  const low =
+    status?.Problems.find(({ Kind }) => Kind === 'DiskLow')?.Detail ??
+    describeLowDisks(await new DiskGauge(() => measureFolders(folders)).refresh(10_000));
+  if (low === undefined) return false;
+  const paths = folders.filter(({ id }) => `, ${low}`.includes(`, ${id} has`)).map(({ folder }) => folder);
+  return problem(
+    `Disk space is low: ${low}. Enlarge the disk, or free space: docs/reference/alerts.md#lockholmdisklow`,
+    ['df', '-h', ...paths].map(quoteForShell).join(' '),
+  );
+};
+
+export const operationChecks = { server, settings, service, clock, monitoring, disks };

@@ -71,6 +71,13 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
 /** Says what a thief of the machine gets, or what stopping one costs. */
 export const showCostOfSeal = ({ sealNeeds }: Plan): void => print(`\n${SEAL_COSTS[sealNeeds]}`);
 
+/** The figure is for calls of Encrypt, which take up to 245 bytes each. */
+export const showGrowthOfLog = (): void =>
+  print(
+    '\nThe audit log and its backup each grow by about 2 GB a day at 100 calls a second, and nothing expires by default.\n' +
+      'To keep a year of it: lockholm admin set journal-retention-days=365',
+  );
+
 /** Returns the line that makes commands find this server, unless they do already. */
 export function selectCommands(layout: Layout): readonly string[] {
   const found = findSettingsFile(undefined) ?? findInstalledFile();

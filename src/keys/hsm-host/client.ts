@@ -1,6 +1,6 @@
 /** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { Term } from '../../base/scheduling/term.ts';
 import type { FieldType } from '../../base/wire/codec.ts';
 import { routesOf } from '../../base/wire/link.ts';
@@ -9,7 +9,7 @@ import { HsmLink } from '../hsm/protocol/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
-import { HSM_HOST, protocolName } from './preshared-key.ts';
+import { agreedVersion } from './preshared-key.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;
@@ -76,6 +76,7 @@ export class HostClient {
   #events: HostEvents | undefined;
   #link: HsmLink<ToHost> | undefined;
   #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
+  #version = 0;
   #isRequested = false;
   #closed = false;
   #areClientsPaused = false;
@@ -133,11 +134,18 @@ export class HostClient {
       closed: () => this.#lost(link),
     });
     this.#link = link;
-    const hasImages = (socket as TLSSocket).alpnProtocol === protocolName(HSM_HOST);
+    this.#version = agreedVersion(socket);
+    const hasImages = this.#version >= 4;
     if (this.machine !== undefined) return void this.#identify(link, hasImages);
     // The host may have outlasted a front with another state. This precedes every `run`.
     this.pauseClients(this.#areClientsPaused).catch(() => undefined);
     this.#events?.attached();
+  }
+
+  /** Returns nothing unless the host is on another machine, is connected, and knows the message. */
+  async measureDisks(): Promise<readonly DiskSpace[]> {
+    if (this.#machineId === undefined || this.#version < 5) return [];
+    return (await this.call('measureDisks', {})).disks;
   }
 
   /** See the message of this name. It also applies to every later connection, and starts no host. */

@@ -31,6 +31,13 @@ export const IMAGE_BACKUP_ID = 'backup-imageinprogress';
 /** Returns the folder that contains one file for each backup, named by its id. */
 export const hsmBackupsPath = (data: string): string => join(data, HSM_BACKUPS_FOLDER);
 
+/** Returns the folders that the host writes to. */
+export const hsmFolders = (data: string) => [
+  { id: 'hsm', folder: hsmsPath(data) },
+  { id: 'hsm-marks', folder: hsmMarksPath(data) },
+  { id: 'hsm-backups', folder: hsmBackupsPath(data) },
+];
+
 const names = ['log', 'slot-a', 'slot-b', 'audit'] as const;
 /** File descriptors, in the order of keys/hsm/protocol/ipc.ts, `descriptors`. */
 export type HsmFiles = readonly [log: number, slotA: number, slotB: number, audit: number];

@@ -7,6 +7,7 @@
  * updates the member list. Messages that are reserved for the leader are refused from any other node.
  */
 
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { type Route, routesOf } from '../../base/wire/link.ts';
@@ -18,7 +19,7 @@ import { BackupFiles } from './backup-files.ts';
 import type { BackupTarget } from './backup-target.ts';
 import { BrokerProcess } from './broker/process.ts';
 import type { Device } from './devices.ts';
-import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
+import { eraseHsmFiles, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
 import { leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
@@ -52,6 +53,7 @@ export class Host {
   readonly #marks: RollbackMarks;
   readonly #backups: BackupFiles;
   readonly #images: Images;
+  readonly #gauge: DiskGauge;
   readonly #peers = new PeerSockets();
   readonly #hsms = new Map<string, HostedHsm>();
   /** The work that follows a change of an HSM's status, in one queue for each HSM. */
@@ -75,7 +77,14 @@ export class Host {
     this.#options = options;
     this.#marks = new RollbackMarks(options.data);
     this.#backups = new BackupFiles(options.data);
-    this.#images = new Images(options.machine?.backupTarget ?? { kind: 'none' }, this.#backups);
+    const target = options.machine?.backupTarget ?? { kind: 'none' };
+    this.#images = new Images(target, this.#backups);
+    const folders = [
+      { id: 'data', folder: options.data },
+      ...hsmFolders(options.data),
+      ...(target.kind === 'folder' ? [{ id: 'images', folder: target.folder }] : []),
+    ];
+    this.#gauge = new DiskGauge(() => measureFolders(folders));
   }
 
   hsm(id: string): HostedHsm | undefined {
@@ -136,6 +145,7 @@ export class Host {
         return {};
       },
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
+      measureDisks: async () => ({ disks: await this.#gauge.refresh() }),
       backupTarget: () => this.#images.describeTarget(),
       makeImage: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
       readImage: (request) => this.#images.read(request),

@@ -4,6 +4,7 @@
  * `run` requests on each new connection. No message contains key material in the clear.
  */
 
+import { diskReport } from '../../base/files/disk-gauge.ts';
 import { isNetwork } from '../../base/net/trusted-proxies.ts';
 import {
   bytes,
@@ -189,6 +190,9 @@ export const toHost = {
    * `not-allowed`: the host's target is not `server`.
    */
   writeBackup: define(19, struct({ ...backup, size: imageSize, offset: u32, part: bytes }), empty),
+
+  /** Returns the space under each folder that the host writes to. It exists from version 5 on. */
+  measureDisks: define(20, empty, diskReport),
 } as const;
 
 /**

@@ -3,6 +3,7 @@
  * in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It
  * opens no HSM (docs/internals/formats/hsm-host.md).
  */
+import type { Socket } from 'node:net';
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -21,14 +22,18 @@ export interface HostKind {
   readonly noun: string;
   /** The version of its messages. */
   readonly version: number;
-  /** An earlier version that it speaks too, with a peer that lacks `version`. */
-  readonly earlierVersion?: number;
+  /** The earlier versions that it speaks too, the newest first. */
+  readonly earlierVersions: readonly number[];
 }
 
-export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 4, earlierVersion: 3 };
+export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 5, earlierVersions: [4, 3] };
 
 /** Returns the ALPN name of a version of the messages. */
-export const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
+const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
+
+/** Returns the version of the messages that the two ends of a connection have agreed on, or 0 without TLS. */
+export const agreedVersion = (socket: Socket): number =>
+  Number(String((socket as TLSSocket).alpnProtocol).split('/')[1] ?? 0);
 
 /**
  * Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one
@@ -65,9 +70,7 @@ export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-    ALPNProtocols: [kind.version, kind.earlierVersion].flatMap((version) =>
-      version === undefined ? [] : protocolName({ ...kind, version }),
-    ),
+    ALPNProtocols: [kind.version, ...kind.earlierVersions].map((version) => protocolName({ ...kind, version })),
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

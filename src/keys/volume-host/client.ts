@@ -1,5 +1,7 @@
 /** A front's connection with the volume host. */
 
+import type { DiskSpace } from '../../base/files/disk-gauge.ts';
+import { agreedVersion } from '../hsm-host/preshared-key.ts';
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';
 import { FairQueue } from '../../base/scheduling/fair-queue.ts';
@@ -60,6 +62,7 @@ export class VolumeClient {
   readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
   #link: VolumeLink | undefined;
   #prepare: Prepare | undefined;
+  #version = 0;
   #isWanted = false;
   #isClosed = false;
 
@@ -119,7 +122,7 @@ export class VolumeClient {
     });
     // Just after a crash, the socket may still lead to the old host.
     this.#identify(link).then(
-      () => this.#adopt(link),
+      () => this.#adopt(link, agreedVersion(socket)),
       () => link.close(),
     );
   }
@@ -143,6 +146,12 @@ export class VolumeClient {
   ): Promise<VolumeReply<N> | undefined> {
     const link = this.#link ?? (await this.#connected());
     return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
+  }
+
+  /** Returns nothing unless the host is on another machine, is connected, and knows the message. */
+  async measureDisks(): Promise<readonly DiskSpace[]> {
+    if (this.#link === undefined || this.#version < 3) return [];
+    return (await this.call('measureDisks', {})).disks;
   }
 
   #inTurn<T>(name: VolumeMessageName, send: () => Promise<T>): Promise<T> {
@@ -169,10 +178,11 @@ export class VolumeClient {
     }
   }
 
-  #adopt(link: VolumeLink): void {
+  #adopt(link: VolumeLink, version: number): void {
     if (this.#isClosed || this.#link !== undefined) link.close();
     if (link.closed) return;
     this.#link = link;
+    this.#version = version;
     this.problem = undefined;
     if (this.#remote !== undefined) ping(link, this.#remote);
     for (const notify of [...this.#waiting, ...this.#listeners]) notify();

@@ -22,6 +22,7 @@ type ImageHandlers = Omit<
   | 'revoke'
   | 'status'
   | 'identify'
+  | 'measureDisks'
   | 'listWriters'
   | 'updateWriter'
   | `${string}Manifest${string}`

@@ -3,6 +3,7 @@
  * fronts.
  */
 
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import type { Socket } from 'node:net';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
@@ -12,7 +13,7 @@ import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
 import { Attachments } from './attachments.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
 import { imageHandlers } from './handlers.ts';
-import { BLOCK_SIZE, hostIdPath, volumesPath } from './layout.ts';
+import { BLOCK_SIZE, hostIdPath, volumeFolders, volumesPath } from './layout.ts';
 import { manifestHandlers, removeManifest } from './manifests.ts';
 import { toVolumeHost } from './messages.ts';
 import { type NbdAddress, NbdServer } from './nbd/server.ts';
@@ -76,10 +77,12 @@ function hostRoutes(
 ): Routes {
   const folder = volumesPath(data);
   const order = new WriteOrder();
+  const gauge = new DiskGauge(() => measureFolders([{ id: 'data', folder: data }, ...volumeFolders(data)]));
   return routesOf(toVolumeHost, {
     ...imageHandlers(store, order),
     ...manifestHandlers(data),
     identify: () => ({ id: hostId }),
+    measureDisks: async () => ({ disks: await gauge.refresh() }),
     async remove({ id }) {
       await store.remove(id);
       order.forget(id);

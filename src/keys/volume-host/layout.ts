@@ -29,7 +29,12 @@ export const isTenantImage = (id: string): boolean =>
 export const volumesPath = (data: string): string => join(data, 'volumes');
 /** The folder of the manifests that backups keep beside their images, relative to a data folder. */
 export const CAPTURES_FOLDER = 'volume-captures';
+/** Returns the folders that the host writes to. */
+export const volumeFolders = (data: string) => [
+  { id: 'volumes', folder: volumesPath(data) },
+  { id: CAPTURES_FOLDER, folder: join(data, CAPTURES_FOLDER) },
+];
 /** Only the data folder of `lockholm volume host` has this file. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 
-export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 2 };
+export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 3, earlierVersions: [2] };

@@ -6,6 +6,7 @@
  * Nothing belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
  */
 
+import { diskReport } from '../../base/files/disk-gauge.ts';
 import {
   bytes,
   type Field,
@@ -193,6 +194,9 @@ export const toVolumeHost = {
   ),
   /** Replaces what earlier requests have reported about an account. */
   updateWriter: define(26, writer, empty),
+
+  /** Returns the space under each folder that the host writes to. It exists from version 3 on. */
+  measureDisks: define(27, empty, diskReport),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -1,5 +1,6 @@
 /** The last part of `Deployment`: what differs between a single server and a node once rows can be read. */
 
+import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { Call } from '../../base/aws/call.ts';
 import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';
@@ -86,6 +87,6 @@ export interface DatabaseWatch {
   journalSpace(): FreeSpace;
   /** Whether the journal's last write failed because a disk of this machine is full. */
   isJournalDiskFull(): boolean;
-  /** Returns the space on each disk that the server writes to. An unknown size is infinite. */
-  measureDisks(): readonly (FreeSpace & { readonly id: string })[];
+  /** Returns the space of a database that is not in a folder of this machine, if its size is known. */
+  remoteDisks(): readonly DiskSpace[];
 }

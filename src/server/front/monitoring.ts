@@ -1,5 +1,7 @@
 /** Connects the monitor with the subsystems of this front. */
 
+import { repeat } from '../../base/scheduling/repeat.ts';
+import { diskGauges } from '../operator/monitoring/disks.ts';
 import { journalPath } from '../../base/files/data-files.ts';
 import { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
 import { operatorSubsystem } from '../operator/index.ts';
@@ -7,6 +9,8 @@ import { FailedAuthentication } from '../operator/monitoring/failed-authenticati
 import { Monitor } from '../operator/monitoring/monitor.ts';
 import type { WatchedServer } from '../operator/problems.ts';
 import type { MonitoredFront, ServingFront } from './stages.ts';
+
+const MEASURE_MS = 10_000;
 
 interface Monitored extends ServingFront, Pick<WatchedServer, 'trust' | 'isStarting'> {}
 
@@ -27,12 +31,17 @@ export function startMonitoring(front: Monitored): MonitoredFront {
   const failures = new FailedAuthentication(front.events, log);
   front.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
   closing.defer(() => failures.flush());
+  const gauges = diskGauges(front);
+  const refreshDisks = async () => void (await Promise.all(gauges.map((gauge) => gauge.refresh())));
+  // An inspection measures too, but fails before that if the database does not answer.
+  closing.defer(repeat(MEASURE_MS, refreshDisks));
   const watched = {
     ...front,
     disks,
     failures,
     health: databaseWatch.health,
-    measureDisks: () => databaseWatch.measureDisks().filter(({ total }) => Number.isFinite(total)),
+    measureDisks: () => [...databaseWatch.remoteDisks(), ...gauges.flatMap(({ disks }) => disks)],
+    refreshDisks,
   } satisfies WatchedServer;
   const own = { definition: operatorSubsystem, started: watched };
   return { ...watched, monitor: new Monitor([...front.host.running, own, ...front.others], log) };

@@ -191,7 +191,7 @@ async function watchPostgres(
     rowSpace: { free, reusable: async () => space.reusable },
     journalSpace: free,
     isJournalDiskFull: () => false,
-    measureDisks: () => [{ id: 'database', ...space.free }],
+    remoteDisks: () => (Number.isFinite(space.free.total) ? [{ id: 'database', ...space.free }] : []),
   };
 }
 

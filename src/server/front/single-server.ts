@@ -1,7 +1,7 @@
 /** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
 
 import { hostname } from 'node:os';
-import { journalPath, objectsPath, storePath } from '../../base/files/data-files.ts';
+import { journalPath, storePath } from '../../base/files/data-files.ts';
 import { freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
 import type { Log } from '../../base/log.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -129,7 +129,6 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
 }
 
 function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteStore): DatabaseWatch {
-  const folders = { database: data, journal: journalPath(data), objects: objectsPath(data) };
   return {
     catchUp: undefined,
     peers: undefined,
@@ -144,9 +143,9 @@ function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteSto
     facts: {},
     archives: archivesInFolder(data),
     rowSpace: { free: () => freeSpace(data), reusable: async () => sqlite.reusableBytes() },
-    journalSpace: () => freeSpace(folders.journal),
+    journalSpace: () => freeSpace(journalPath(data)),
     isJournalDiskFull: () => audit.journal.failure?.code === 'full',
-    measureDisks: () => Object.entries(folders).map(([id, folder]) => ({ id, ...freeSpace(folder) })),
+    remoteDisks: () => [],
   };
 }
 

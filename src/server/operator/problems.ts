@@ -2,14 +2,16 @@
  * The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians.
  */
 
-import type { DiskSpaceMonitor, FreeSpace } from '../../base/files/disk-space.ts';
+import type { DiskSpace } from '../../base/files/disk-gauge.ts';
+import { describeLowDisks } from './monitoring/disks.ts';
+import type { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
 import type { Pipeline } from '../platform/api/pipeline.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
 import { isReviewOverdue, listActions } from '../platform/service/custodians/actions.ts';
 import type { Problems } from '../platform/service/problems.ts';
-import { idsWhere, listed } from '../platform/service/problems.ts';
+import { listed } from '../platform/service/problems.ts';
 import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { EngineWatch } from './engine-watch.ts';
@@ -25,8 +27,9 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly watch: Pick<EngineWatch, 'unready'>;
   readonly jobs: Pick<LeaderJobs, 'status'>;
   readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
-  /** Returns the space on each disk that the server writes to. */
-  readonly measureDisks: () => readonly (FreeSpace & { readonly id: string })[];
+  /** Returns the last measurement of each disk that the server or one of its hosts writes to. */
+  readonly measureDisks: () => readonly DiskSpace[];
+  readonly refreshDisks: () => Promise<void>;
   readonly erasureProblem: () => string | undefined;
   readonly trust: Pick<TrustList, 'api' | 'entries'>;
   readonly custodians: { heldBack(): readonly string[] };
@@ -56,14 +59,16 @@ interface ServerState {
 
 const HOW_TO_REPLACE =
   '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart.';
-const LOW_BYTES = 50 * 1024 ** 3;
 
 export const serverProblems = {
-  read: async ({ rows, clock, health, backups }) => ({
-    overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
-    asynchronousDatabase: await health.asynchronousDatabase(),
-    hasOtherBackup: await backups.differsFromLeader(),
-  }),
+  async read({ rows, clock, health, backups, refreshDisks }) {
+    await refreshDisks();
+    return {
+      overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
+      asynchronousDatabase: await health.asynchronousDatabase(),
+      hasOtherBackup: await backups.differsFromLeader(),
+    };
+  },
   kinds: {
     Starting: {
       level: 'unready',
@@ -166,12 +171,12 @@ export const serverProblems = {
     DiskLow: {
       level: 'warning',
       minutes: 10,
-      summary: 'A disk has less than 10% and less than 50 GiB free.',
+      summary: 'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the backup counts from 128 MiB or half.',
       advice:
         'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
+        'A lower `backup-days` shrinks the backup. ' +
         'The audit log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
-      detect: ({ measureDisks }) =>
-        idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+      detect: ({ measureDisks }) => describeLowDisks(measureDisks()),
     },
     StoreSizeUnknown: {
       level: 'warning',

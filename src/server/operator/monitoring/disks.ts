@@ -1,0 +1,51 @@
+/** Watches every disk that the server or one of its hosts writes to. */
+
+import { DiskGauge, type DiskSpace, measureFolders } from '../../../base/files/disk-gauge.ts';
+import { isWithin } from '../../../base/files/disks.ts';
+import type { HostClient } from '../../../keys/hsm-host/client.ts';
+import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import { listed } from '../../platform/service/problems.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { writtenFolders } from '../../settings/written-folders.ts';
+
+const MIB = 1024 ** 2;
+const LOW_BYTES = 50 * 1024 * MIB;
+/** A backup stops copying content at a reserve, which on a small disk is more than a tenth. */
+const LOW_BACKUP_BYTES = 128 * MIB;
+
+const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
+  bytes < Math.min(total / 10, LOW_BYTES) || (id === 'backup' && bytes < Math.min(total / 2, LOW_BACKUP_BYTES));
+
+/** Names the disks that need the operator, with their free space. Returns undefined if there are none. */
+export const describeLowDisks = (disks: readonly DiskSpace[]): string | undefined =>
+  listed(disks.filter(isLow).map(({ id, bytes }) => `${id} has ${Math.floor(bytes / MIB)} MiB free`));
+
+type Host = Pick<HostClient | VolumeClient, 'machine' | 'measureDisks'>;
+
+interface WatchedDisks {
+  readonly live: { readonly current: Settings };
+  readonly hsmHost: { readonly remote: readonly (Host & Pick<HostClient, 'options'>)[] };
+  readonly volumeHost: Host;
+}
+
+/** Returns the gauges of a server. Disks that can hang independently have gauges of their own. */
+export function diskGauges({ live, hsmHost, volumeHost }: WatchedDisks): readonly DiskGauge[] {
+  const ofFolders = (isInData: boolean) =>
+    new DiskGauge(async () => {
+      const { current } = live;
+      return measureFolders(
+        writtenFolders(current).filter(({ folder }) => isWithin(folder, current.data) === isInData),
+      );
+    });
+  const ofHost = (kind: string, host: Host) =>
+    new DiskGauge(async () =>
+      (await host.measureDisks()).map((disk) => ({ ...disk, id: `${kind}/${host.machine}/${disk.id}` })),
+    );
+  return [
+    ofFolders(true),
+    ofFolders(false),
+    // A machine that a tenant has added is not the operator's to enlarge, and must not raise alerts at will.
+    ...hsmHost.remote.filter(({ options }) => !options.added).map((host) => ofHost('hsm-host', host)),
+    ...(volumeHost.machine === undefined ? [] : [ofHost('volume-host', volumeHost)]),
+  ];
+}

@@ -1,0 +1,92 @@
+/**
+ * Every folder that a server writes to, computed from its settings. Monitoring and `lockholm doctor` watch
+ * the disks under them.
+ */
+
+import { dirname, join } from 'node:path';
+import { journalPath, objectsPath, spareImagesPath, TILES_FOLDER } from '../../base/files/data-files.ts';
+import type { NamedFolder } from '../../base/files/disk-gauge.ts';
+import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
+import { hsmFolders } from '../../keys/hsm-host/files.ts';
+import { volumeFolders } from '../../keys/volume-host/layout.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
+import type { Settings } from './values.ts';
+
+/** The settings whose type could hold a path: free text, and lists. */
+type TextSetting = {
+  [Name in keyof Settings]: string extends Settings[Name]
+    ? Name
+    : Settings[Name] extends readonly unknown[]
+      ? Name
+      : never;
+}[keyof Settings];
+
+/** `none`: the setting names no path, or one that the server only reads. */
+type Writes = 'none' | ((settings: Settings) => readonly NamedFolder[]);
+
+/** A new setting that could hold a path does not compile until it has a line here. */
+const writes: Readonly<Record<TextSetting, Writes>> = {
+  // Each subfolder can be a mount or a link. A node's database is PostgreSQL, which is measured there.
+  data: ({ data, store }) => [
+    { id: store === null ? 'database' : 'data', folder: data },
+    { id: 'journal', folder: journalPath(data) },
+    { id: 'tiles', folder: join(data, TILES_FOLDER) },
+    { id: 'objects', folder: objectsPath(data) },
+    { id: 'orders', folder: join(data, 'orders') },
+    { id: 'spare-images', folder: spareImagesPath(data) },
+    ...volumeFolders(data),
+    ...hsmFolders(data),
+  ],
+  // A changed seal is written beside the old one.
+  seal: ({ seal }) => [{ id: 'seal', folder: dirname(seal) }],
+  backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : [{ id: 'backup', folder: backup }]),
+  loneSnapshots: ({ loneSnapshots: folder }) => (folder === null ? [] : [{ id: 'lone-snapshots', folder }]),
+
+  attestationRoots: 'none',
+  backupCa: 'none',
+  backupCredentials: 'none',
+  backupEndpoint: 'none',
+  backupRegion: 'none',
+  consoleOidcClient: 'none',
+  consoleOidcIssuer: 'none',
+  consoleOidcRole: 'none',
+  consoleUrl: 'none',
+  devices: 'none',
+  facts: 'none',
+  hsmAllowList: 'none',
+  hsmHostKey: 'none',
+  hsmHosts: 'none',
+  hsmNetwork: 'none',
+  init: 'none',
+  objects: 'none',
+  objectsCa: 'none',
+  objectsCredentials: 'none',
+  objectsEndpoint: 'none',
+  objectsRegion: 'none',
+  publicUrl: 'none',
+  recoveryFolder: 'none',
+  regions: 'none',
+  s3Domain: 'none',
+  sealCommand: 'none',
+  sealPkcs11: 'none',
+  store: 'none',
+  storePasswordFile: 'none',
+  tlsCert: 'none',
+  tlsKey: 'none',
+  trustedProxies: 'none',
+  volumeHostKey: 'none',
+  webIdentityIssuers: 'none',
+  witnesses: 'none',
+  xksAllowList: 'none',
+  xksClientCa: 'none',
+  xksClientName: 'none',
+  xksTlsCert: 'none',
+  xksTlsKey: 'none',
+  xksUrl: 'none',
+};
+
+/** Returns the folders, some of which may not exist yet. Throws if there is no temporary folder. */
+export const writtenFolders = (settings: Settings): readonly NamedFolder[] => [
+  ...Object.values(writes).flatMap((each) => (each === 'none' ? [] : each(settings))),
+  { id: 'temporary', folder: findTemporaryFolder() },
+];

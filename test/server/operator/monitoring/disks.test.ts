@@ -1,0 +1,103 @@
+/** Every disk that a server writes to is measured, and is reported before it is full. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
+import fs from 'node:fs/promises';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { DiskGauge } from '../../../../src/base/files/disk-gauge.ts';
+import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
+import { Host } from '../../../../src/keys/hsm-host/host.ts';
+import { VolumeClient } from '../../../../src/keys/volume-host/client.ts';
+import { openVolumeHost } from '../../../../src/keys/volume-host/host.ts';
+import { describeLowDisks, diskGauges } from '../../../../src/server/operator/monitoring/disks.ts';
+import { loadSettings } from '../../../../src/server/settings/settings.ts';
+import { replaceBuiltin } from '../../../support/replace-builtin.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
+
+const MIB = 1024 ** 2;
+const ignore = () => undefined;
+const noHosts = { hsmHost: { remote: [] }, volumeHost: new VolumeClient(ignore) };
+
+async function measure(cwd: string, hosts: Omit<Parameters<typeof diskGauges>[0], 'live'>) {
+  const flags = { seal: 'keys/seal', backup: 'repo', loneSnapshots: 'lone' };
+  const gauges = diskGauges({ live: { current: loadSettings({ flags, env: {}, cwd }) }, ...hosts });
+  return (await Promise.all(gauges.map((gauge) => gauge.refresh(60_000)))).flat();
+}
+
+/** Returns the client's end of a connection on which this version was agreed. */
+async function connectTo(t: TestContext, serve: Host['attach'], alpnProtocol: string) {
+  const server = createServer(serve).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  t.after(() => {
+    socket.destroy();
+    server.close();
+  });
+  return Object.assign(socket, { alpnProtocol });
+}
+
+test('each folder is reported if its own disk is nearly full', async (t) => {
+  const cwd = await temporaryFolder(t);
+  let low = '';
+  const statfs = async (path: string) => ({ bsize: MIB, blocks: 80, bavail: path === low ? 3 : 80, files: 0 });
+  using _disk = replaceBuiltin(fs, 'statfs', statfs as never);
+  for (const [id, folder] of Object.entries({
+    database: 'data',
+    journal: 'data/journal',
+    volumes: 'data/volumes',
+    'hsm-backups': 'data/hsm-backups',
+    seal: 'keys',
+    backup: 'repo',
+    'lone-snapshots': 'lone',
+  })) {
+    low = join(cwd, folder);
+    assert.equal(describeLowDisks(await measure(cwd, noHosts)), `${id} has 3 MiB free`);
+  }
+});
+
+test('a small backup disk is reported before content stops at its reserve of a third', () => {
+  const disks = ['backup', 'seal'].map((id) => ({ id, bytes: 30 * MIB, total: 80 * MIB }));
+  assert.equal(describeLowDisks(disks), 'backup has 30 MiB free');
+});
+
+test('a disk that hangs is asked only once, and delays no caller for long', async (t) => {
+  const keepAlive = setInterval(ignore, 1000);
+  t.after(() => clearInterval(keepAlive));
+  const hang = t.mock.fn(() => new Promise<never>(ignore));
+  const gauge = new DiskGauge(hang);
+  assert.deepEqual([await gauge.refresh(), await gauge.refresh(), hang.mock.callCount()], [[], [], 1]);
+});
+
+test('the operator’s hosts report their disks, but not those of 0.3.0 or of tenants', async (t) => {
+  const data = await temporaryFolder(t);
+  mkdirSync(join(data, 'images'));
+  const backupTarget = { kind: 'folder', folder: join(data, 'images') } as const;
+  const machine = { id: 'machine', address: '127.0.0.1', devices: [], backupTarget };
+  const host = new Host({ data, machine, log: ignore, requestSecret: ignore });
+  async function hsmClient(name: string, version: number, options = {}) {
+    const client = new HostClient({ requestPair: ignore, machine: name, ...options });
+    const attached = Promise.withResolvers<unknown>();
+    client.subscribe({ attached: attached.resolve, lost: ignore, status: ignore });
+    client.attach(await connectTo(t, (socket) => host.attach(socket), `lockholm-hsm-host/${version}`));
+    await attached.promise;
+    return client;
+  }
+  const remote = [
+    await hsmClient('own', 5),
+    await hsmClient('earlier', 4),
+    await hsmClient('tenant', 5, { added: { id: 'added', port: 1 } }),
+  ];
+  const listen = { host: '127.0.0.1', port: 0 };
+  await using volumes = await openVolumeHost({ data, listen, log: ignore, onFatal: ignore });
+  const volumeHost = new VolumeClient(ignore, { machine: 'far', admit: async () => undefined, onRefused: ignore });
+  volumeHost.attach(await connectTo(t, volumes.serve, 'lockholm-volume-host/3'));
+  await volumeHost.call('identify', {});
+
+  const ids = (await measure(data, { hsmHost: { remote }, volumeHost })).map(({ id }) => id);
+  assert.deepEqual(
+    ids.filter((id) => /\/(?:data|images|volumes)$/.test(id)),
+    ['hsm-host/own/data', 'hsm-host/own/images', 'volume-host/far/data', 'volume-host/far/volumes'],
+  );
+});
