@@ -1,11 +1,12 @@
 /** Checks that the server runs, would start again, and is watched. */
-import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
-import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
-import { writtenFolders } from '../../server/settings/written-folders.ts';
+
 import { BlockList, isIP } from 'node:net';
 import { dirname, join } from 'node:path';
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { processUser } from '../../base/processes/process-user.ts';
+import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
+import { writtenFolders } from '../../server/settings/written-folders.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, note, problem } from './check.ts';
 

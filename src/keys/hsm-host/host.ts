@@ -7,8 +7,8 @@
  * updates the member list. Messages that are reserved for the leader are refused from any other node.
  */
 
-import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import type { Socket } from 'node:net';
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { type Route, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';

@@ -3,10 +3,11 @@
  * in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It
  * opens no HSM (docs/internals/formats/hsm-host.md).
  */
-import type { Socket } from 'node:net';
+
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
+import type { Socket } from 'node:net';
 import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
 import { deriveBlocks } from '../../base/crypto/kdf.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
@@ -70,7 +71,9 @@ export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-    ALPNProtocols: [kind.version, ...kind.earlierVersions].map((version) => protocolName({ ...kind, version })),
+    ALPNProtocols: [kind.version, ...kind.earlierVersions].map((version) =>
+      protocolName({ ...kind, version }),
+    ),
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

@@ -3,9 +3,9 @@
  * fronts.
  */
 
-import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import type { Socket } from 'node:net';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { isDiskFull } from '../../base/outage.ts';
 import { Link, type Route, type Routes, routesOf } from '../../base/wire/link.ts';

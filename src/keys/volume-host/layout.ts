@@ -37,4 +37,9 @@ export const volumeFolders = (data: string) => [
 /** Only the data folder of `lockholm volume host` has this file. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 
-export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 3, earlierVersions: [2] };
+export const VOLUME_HOST: HostKind = {
+  command: 'volume-host',
+  noun: 'volume',
+  version: 3,
+  earlierVersions: [2],
+};

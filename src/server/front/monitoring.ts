@@ -1,10 +1,10 @@
 /** Connects the monitor with the subsystems of this front. */
 
-import { repeat } from '../../base/scheduling/repeat.ts';
-import { diskGauges } from '../operator/monitoring/disks.ts';
 import { journalPath } from '../../base/files/data-files.ts';
 import { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
 import { operatorSubsystem } from '../operator/index.ts';
+import { diskGauges } from '../operator/monitoring/disks.ts';
 import { FailedAuthentication } from '../operator/monitoring/failed-authentication.ts';
 import { Monitor } from '../operator/monitoring/monitor.ts';
 import type { WatchedServer } from '../operator/problems.ts';

@@ -3,7 +3,6 @@
  */
 
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
-import { describeLowDisks } from './monitoring/disks.ts';
 import type { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
 import type { Pipeline } from '../platform/api/pipeline.ts';
@@ -15,6 +14,7 @@ import { listed } from '../platform/service/problems.ts';
 import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { EngineWatch } from './engine-watch.ts';
+import { describeLowDisks } from './monitoring/disks.ts';
 import type { FailedAuthentication } from './monitoring/failed-authentication.ts';
 import type { TrustEntry, TrustList } from './tls/trust-list.ts';
 
@@ -171,7 +171,8 @@ export const serverProblems = {
     DiskLow: {
       level: 'warning',
       minutes: 10,
-      summary: 'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the backup counts from 128 MiB or half.',
+      summary:
+        'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the backup counts from 128 MiB or half.',
       advice:
         'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
         'A lower `backup-days` shrinks the backup. ' +

@@ -14,7 +14,8 @@ const LOW_BYTES = 50 * 1024 * MIB;
 const LOW_BACKUP_BYTES = 128 * MIB;
 
 const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
-  bytes < Math.min(total / 10, LOW_BYTES) || (id === 'backup' && bytes < Math.min(total / 2, LOW_BACKUP_BYTES));
+  bytes < Math.min(total / 10, LOW_BYTES) ||
+  (id === 'backup' && bytes < Math.min(total / 2, LOW_BACKUP_BYTES));
 
 /** Names the disks that need the operator, with their free space. Returns undefined if there are none. */
 export const describeLowDisks = (disks: readonly DiskSpace[]): string | undefined =>

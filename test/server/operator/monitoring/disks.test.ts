@@ -41,7 +41,12 @@ async function connectTo(t: TestContext, serve: Host['attach'], alpnProtocol: st
 test('each folder is reported if its own disk is nearly full', async (t) => {
   const cwd = await temporaryFolder(t);
   let low = '';
-  const statfs = async (path: string) => ({ bsize: MIB, blocks: 80, bavail: path === low ? 3 : 80, files: 0 });
+  const statfs = async (path: string) => ({
+    bsize: MIB,
+    blocks: 80,
+    bavail: path === low ? 3 : 80,
+    files: 0,
+  });
   using _disk = replaceBuiltin(fs, 'statfs', statfs as never);
   for (const [id, folder] of Object.entries({
     database: 'data',
@@ -91,7 +96,11 @@ test('the operator’s hosts report their disks, but not those of 0.3.0 or of te
   ];
   const listen = { host: '127.0.0.1', port: 0 };
   await using volumes = await openVolumeHost({ data, listen, log: ignore, onFatal: ignore });
-  const volumeHost = new VolumeClient(ignore, { machine: 'far', admit: async () => undefined, onRefused: ignore });
+  const volumeHost = new VolumeClient(ignore, {
+    machine: 'far',
+    admit: async () => undefined,
+    onRefused: ignore,
+  });
   volumeHost.attach(await connectTo(t, volumes.serve, 'lockholm-volume-host/3'));
   await volumeHost.call('identify', {});
 
