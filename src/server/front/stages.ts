@@ -163,6 +163,7 @@ export interface MonitoredFront extends ServingFront {
   readonly disks: DiskSpaceMonitor;
   readonly failures: FailedAuthentication;
   readonly measureDisks: WatchedServer['measureDisks'];
+  readonly refreshDisks: WatchedServer['refreshDisks'];
   readonly health: NodeHealth;
   readonly monitor: Monitor;
 }
