@@ -98,7 +98,7 @@ test('a host that speaks only version 3 is not asked for its target', async (t) 
   const { identify } = toHost;
   const routes = routesOf({ identify }, { identify: () => ({ machine: 'earlier' }) });
   const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
-  const kind = { command: HSM_HOST.command, noun: HSM_HOST.noun, version: 3 };
+  const kind = { command: HSM_HOST.command, noun: HSM_HOST.noun, version: 3, earlierVersions: [] };
   const listener = new ServerListener({
     kind,
     key,
