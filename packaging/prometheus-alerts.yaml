@@ -380,10 +380,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A disk has less than 10% and less than 50 GiB free.
-          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The audit
-            log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk,
-            and run `lockholm admin reload`.
+          summary: A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the
+            backup counts from 128 MiB or half.
+          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. A lower
+            `backup-days` shrinks the backup. The audit log grows without limit unless `journal-retention-days` is set.
+            On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m
