@@ -48,7 +48,7 @@ import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import type { CommitTracker } from './write/commit-tracker.ts';
 import type { ContinuousParts } from './write/continuous.ts';
-import { JournalSegments } from './write/journal-segments.ts';
+import { cutInstant } from './write/log-copy.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
 import type { SessionParts } from './write/session.ts';
 import { readOwnHead } from './write/session.ts';
@@ -177,7 +177,7 @@ export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
     mayRemove,
     isCompared: async () => (await continuous?.isCompared()) ?? true,
     differsFromLeader: () => differsFromLeader(front),
-    neededIndex: () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity),
+    neededIndex: () => (continuous ? (continuous.state.newest?.logSize ?? 0) : Infinity),
   };
 }
 
@@ -201,7 +201,6 @@ function openSource(
   const { data, backup: path } = settings;
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
-  const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
   return {
     data,
     node: journal.name,
@@ -210,7 +209,7 @@ function openSource(
     store,
     rows,
     journal,
-    cut: () => segments.cut(),
+    cut: () => cutInstant({ store: journalStore, journal, authenticator }),
     authenticator,
     domain,
     clusters: {

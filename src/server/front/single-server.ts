@@ -1,7 +1,7 @@
 /** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
 
 import { hostname } from 'node:os';
-import { journalPath, objectsPath, storePath } from '../../base/files/data-files.ts';
+import { journalPath, storePath } from '../../base/files/data-files.ts';
 import { freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
 import type { Log } from '../../base/log.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -21,7 +21,7 @@ import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { importSegmentFiles } from './convert.ts';
+import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { holdSingleServer } from './held.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
@@ -67,7 +67,7 @@ async function openFolder({ settings, log, closing }: StartContext): Promise<Ope
     lockRotation: done,
     admit: done,
     fenceSeal: nothing,
-    importSegmentFiles: (front) => importSegmentFiles(front, bundlesInFolder(data)),
+    importRestoredLog: (front) => importRestoredLog(front, bundlesInFolder(data)),
     followOthers: nothing,
     shareSettings: async (_rows, attestationRoots) => ({
       attestationRoots,
@@ -120,7 +120,6 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
 }
 
 function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteStore): DatabaseWatch {
-  const folders = { database: data, journal: journalPath(data), objects: objectsPath(data) };
   return {
     catchUp: undefined,
     peers: undefined,
@@ -135,9 +134,9 @@ function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteSto
     facts: {},
     archives: archivesInFolder(data),
     rowSpace: { free: () => freeSpace(data), reusable: async () => sqlite.reusableBytes() },
-    journalSpace: () => freeSpace(folders.journal),
+    journalSpace: () => freeSpace(journalPath(data)),
     isJournalDiskFull: () => audit.journal.failure?.code === 'full',
-    measureDisks: () => Object.entries(folders).map(([id, folder]) => ({ id, ...freeSpace(folder) })),
+    remoteDisks: () => [],
   };
 }
 

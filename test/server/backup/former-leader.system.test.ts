@@ -109,21 +109,6 @@ test('a removal that has failed may still take effect, so its own writer avoids 
   await check();
 });
 
-test('segments that were removed as stale are copied again if a late point needs them', async (t) => {
-  const { change, open, folder, source, check } = await setUp(t);
-  while (source.journal.lastSegment === 0) await change();
-  const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'points/');
-  void leader.writer.write(true);
-  const thaw = await frozen;
-  const copy = (name: string, bytes: CopySource) =>
-    name === SEGMENT ? Promise.reject(new Error('full')) : writeCopy(folder, name, bytes, () => undefined);
-  await assert.rejects((await open(Infinity, false, { copy })).save(true), /full/);
-  await thaw();
-  assert.match((await verifyRepository(folder)).damage.join(), /journal.* is missing/);
-  await (await open()).save(false);
-  await check();
-});
-
 test('a new leader copies the content of a snapshot that the former leader publishes late', async (t) => {
   const { change, open, folder, source, store, check } = await setUp(t);
   await (await open()).save(true);
@@ -247,15 +232,6 @@ test('a copy that its own writer needs again during a pruning stays, or is writt
     await leader.save(false);
     await check();
   }
-});
-
-test('a stale segment is removed under its alias too', async (t) => {
-  const { freezeAt, open, folder, check } = await withHistory(t);
-  await freezeAt((name) => name === SEGMENT);
-  await (await open()).pruner.repository.copy(SEGMENT, Buffer.from('stale'));
-  await (await open()).save(true);
-  await folder.remove(SEGMENT);
-  await check();
 });
 
 for (const course of ['its first point has changes', 'its first point is a snapshot', 'it restarts'])

@@ -38,7 +38,7 @@ const STALL_MS = 5000;
 /**
  * On several nodes, calls wait this long for a leader that is silent or slow. It must outlast a change of
  * leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves its
- * predecessor's calls, and it must read the journal's last segment.
+ * predecessor's calls.
  */
 export const LEADER_WAIT_MS = 2 * LEASE_MS;
 const POLL_MS = 250;
@@ -104,7 +104,7 @@ export class ContinuousBackup implements Backup {
           time: point.time,
           clusters: point.clusters,
           staleClusters: point.staleClusters,
-          segment: point.journal.last.first,
+          logSize: point.journal.size,
         },
       }),
       ...(session?.writer.shortfall.current && { shortfall: session.writer.shortfall.current }),
