@@ -300,6 +300,15 @@ groups:
           description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
             the reason. The server then catches up. While it cannot be written, new key material is refused and changes
             are in no backup.
+      - alert: LockholmBackupContentBehind
+        expr: lockholm_problem{kind="BackupContentBehind"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The backup repository has no space for content. Keys and rights are still saved.
+          description: Add space, or run `lockholm backup prune --now`. The content then catches up. The repository keeps
+            overwritten and deleted content for `backup-days`, which no account’s limit counts.
       - alert: LockholmStateUnreadable
         expr: lockholm_problem{kind="StateUnreadable"} == 1
         for: 5m

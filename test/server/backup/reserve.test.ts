@@ -19,7 +19,10 @@ import { useMemoryBucket } from './memory-bucket.ts';
 async function setUp(t: TestContext) {
   const { client, objects, faults } = useMemoryBucket(t);
   await initBucketRepository(client, 'repo');
-  const bucket = bucketRepository(client, new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') }));
+  const bucket = bucketRepository(
+    client,
+    new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') }),
+  );
   const access = guardRemovals({ ...bucket, copy: (name, from) => writeCopy(bucket, name, from, ignore) });
   const { source, parts, commits } = memoryServer();
   const { tableNamed } = source;

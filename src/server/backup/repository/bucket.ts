@@ -3,7 +3,7 @@
  * docs/internals/formats/backup-bucket.md.
  */
 
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { assertDefined } from '../../../base/ids.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
@@ -167,7 +167,7 @@ export function bucketRepository(
 
   async function takeReserve(): Promise<boolean> {
     if ((await client.size(RESERVE_KEY)) !== undefined) return true;
-    return client.put(RESERVE_KEY, randomBytes(RESERVE_BYTES));
+    return client.put(RESERVE_KEY, Buffer.alloc(RESERVE_BYTES));
   }
 
   /** A handler for `catch` that frees the reserve if the store has refused a write, and rethrows. */
