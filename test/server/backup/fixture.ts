@@ -96,7 +96,9 @@ export async function setUp(t: TestContext) {
         ...folder,
         publish: (...args) => step(() => folder.publish(...args)),
         remove: (name) => step(() => folder.remove(name)),
-        copy: (name, path) => step(() => writeCopy(folder, name, path, () => undefined)),
+        // A copy that exists is not a change, and each snapshot asks for all files of the log.
+        copy: async (name, path) =>
+          (await folder.size(name)) !== undefined || step(() => writeCopy(folder, name, path, () => undefined)),
         ...faults,
       });
       const pruner = new Pruner(access, async () => new Set());
