@@ -98,7 +98,8 @@ export async function setUp(t: TestContext) {
         remove: (name) => step(() => folder.remove(name)),
         // A copy that exists is not a change, and each snapshot asks for all files of the log.
         copy: async (name, path) =>
-          (await folder.size(name)) !== undefined || step(() => writeCopy(folder, name, path, () => undefined)),
+          (await folder.size(name)) !== undefined ||
+          step(() => writeCopy(folder, name, path, () => undefined)),
         ...faults,
       });
       const pruner = new Pruner(access, async () => new Set());
