@@ -6,6 +6,7 @@ const ACCOUNT = '111122223333';
 const PARTNER = '444455556666';
 const REGION = 'eu-central-1';
 const CLUSTER = 'cluster-demo2example';
+const STORE_CLUSTER = 'cluster-demo3example';
 const ROLE = `arn:aws:sts::${ACCOUNT}:assumed-role/platform/demo`;
 
 const allow = (AWS: string, Action: string) => ({
@@ -23,6 +24,7 @@ const keys = {
   shop: { Origin: 'AWS_KMS' },
   legacy: { Origin: 'AWS_KMS', KeyState: 'PendingDeletion', DeletionDate: '2027-01-08T00:00:00Z' },
   contracts: { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: 'cks-0demo' },
+  ledger: { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: 'cks-1demo' },
 };
 type KeyName = keyof typeof keys;
 const keyNames = Object.keys(keys) as KeyName[];
@@ -33,6 +35,7 @@ const buckets: Readonly<Record<string, KeyName | undefined>> = {
   'example-payroll': 'payroll',
   'example-archive': 'archive',
   'example-contracts': 'contracts',
+  'example-ledger': 'ledger',
   'example-invoices': 'shop',
   'example-exports': undefined,
   'example-logs': undefined,
@@ -81,9 +84,15 @@ function answersTo({ KeyId, Bucket = '', SnapshotId, LookupAttributes }: Input):
     'kms:DescribeCustomKeyStores': {
       CustomKeyStores: [
         { CustomKeyStoreId: 'cks-0demo', CustomKeyStoreName: 'head-office', ConnectionState: 'CONNECTED' },
+        { CustomKeyStoreId: 'cks-1demo', CustomKeyStoreName: 'finance', ConnectionState: 'CONNECTED' },
       ],
     },
-    'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: CLUSTER, State: 'ACTIVE', Hsms: [] }] },
+    'cloudhsm:DescribeClusters': {
+      Clusters: [
+        { ClusterId: CLUSTER, State: 'ACTIVE', Hsms: [] },
+        { ClusterId: STORE_CLUSTER, State: 'ACTIVE', Hsms: several(2, (n) => ({ HsmId: `hsm-demo${n}` })) },
+      ],
+    },
     'cloudhsm:DescribeBackups': {
       Backups: [
         { BackupId: 'backup-demo2example', ClusterId: CLUSTER, CreateTimestamp: '2026-11-03T11:05:00Z' },

@@ -11,8 +11,8 @@ export const protections = [
   'aws-managed',
   'imported',
   'kms',
-  'unknown',
   'cloudhsm',
+  'unknown',
   'external',
 ] as const;
 export type Protection = (typeof protections)[number];

@@ -147,6 +147,9 @@ const inKms = {
   cutOff: 'Only by asking AWS to disable or delete the key',
 } as const;
 
+/** You have no say over AWS's keys. If AWS keeps its word, its access ends when the data is deleted. */
+const BY_DELETING = 'Only by asking AWS to delete the data';
+
 export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
   none: {
     name: 'Not encrypted',
@@ -160,9 +163,9 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
     material: 'AWS, in its own account',
     use: 'Yes',
     seen: 'No',
-    cutOff: 'No',
+    cutOff: BY_DELETING,
   },
-  'aws-managed': { ...inKms, name: 'Key that AWS manages', material: 'AWS, in KMS', cutOff: 'No' },
+  'aws-managed': { ...inKms, name: 'Key that AWS manages', material: 'AWS, in KMS', cutOff: BY_DELETING },
   imported: { ...inKms, name: 'Imported key', material: 'AWS, in KMS, and whoever has a copy' },
   kms: { ...inKms, name: 'Your key, made in KMS', material: 'AWS, in KMS' },
   unknown: {
@@ -178,7 +181,7 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
     cutOff:
-      'Not technically. A new password locks KMS out of your HSMs, but AWS can restore a backup with the old one',
+      'Only if AWS cooperates: a new password locks KMS out, but AWS can restore a backup with the old one',
   },
   external: {
     name: 'External key (XKS)',

@@ -5,9 +5,10 @@ import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
 import type { TwoLevels } from '../judge/arrangements.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
 import { type AwsRemedy, priceNote } from '../judge/remedies.ts';
-import { type AwsReport, countProtections } from '../judge/report.ts';
+import type { AwsReport } from '../judge/report.ts';
 import { type DatedFact, lawNote } from '../judge/sources.ts';
 import { awsStyle } from './style.ts';
+import { compareWays } from './ways.ts';
 import {
   answerReason,
   answerWords,
@@ -41,10 +42,11 @@ ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
 <p>This is what is technically possible. It does not say that AWS has done it, or would.</p>
 <p>A Region outside the US does not change the answer: see <a href="#law">what the law says</a>.</p>
-<p>No choice of key on AWS makes it "No". Only encrypting before AWS sees the data does: see <a href="#remedies">what you can do</a>.</p></div>
+<p>All <a href="#ways">six ways to keep a key</a> let AWS in. Only encrypting before AWS sees the data keeps it out: see <a href="#remedies">what you can do</a>.</p></div>
 <div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
-${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
+${comparison(report)}
+${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
 ${findingKinds.map((kind) => findingsOfKind(report, kind))}
 <h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
@@ -57,6 +59,18 @@ ${gapsSection(report)}
 `.toString();
 
 const chip = (level: Level): Html => html`<span class="level ${level}">${levelWords(level)}</span>`;
+
+/** A "No" that rests on AWS's statements has its own words and colour, so that it does not pass for proof. */
+const statedLook = (level: Level): { readonly style: string; readonly words: string } =>
+  level === 'no'
+    ? { style: 'on-trust', words: "No, on AWS's word" }
+    : { style: level, words: levelWords(level) };
+
+function statedChip(level: Level): Html {
+  const { style, words } = statedLook(level);
+  return html`<span class="level ${style}">${words}</span>`;
+}
+
 const bullets = (items: readonly (string | Html)[]): Html =>
   html`<ul>${items.map((item) => html`<li>${item}</li>`)}</ul>`;
 
@@ -71,16 +85,18 @@ function table(head: readonly string[], rows: readonly (readonly (string | Html)
 <tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody></table>`;
 }
 
+/** No resource is at "No" without AWS's statements, so both bars can show that level in the same way. */
 function picture({ resources }: AwsReport): Html {
   const bar = (column: keyof TwoLevels) => {
     const parts = levels.flatMap((level) => {
       const n = resources.filter((each) => each[column] === level).length;
-      const words = n / resources.length > 0.2 ? html` <i>${levelWords(level)}</i>` : '';
+      const look = statedLook(level);
+      const words = n / resources.length > 0.2 ? html` <i>${look.words}</i>` : '';
       return n === 0
         ? []
         : {
-            text: `${n} ${levelWords(level)}`,
-            part: html`<span class="${level}" style="flex: ${n} 1 0; min-width: ${String(n).length + 3}ch">${n}${words}</span>`,
+            text: `${n} ${look.words}`,
+            part: html`<span class="${look.style}" style="flex: ${n} 1 0; min-width: ${String(n).length + 3}ch">${n}${words}</span>`,
           };
     });
     return html`<div class="bar" role="img" aria-label="${parts.map(({ text }) => text).join('; ')}">${parts.map(({ part }) => part)}</div>`;
@@ -91,33 +107,39 @@ function picture({ resources }: AwsReport): Html {
   return html`<h2>How many resources are at each level</h2>
 <div class="chart"><div><b>${POSSIBLE}</b><small>AWS writes and runs the software.</small></div>${bar('possible')}
 <div><b>${STATED}</b><small>And AWS leaves its software unchanged.</small></div>${bar('ifStatementsHold')}</div>
-<div class="legend">${shown.map((level) => html`${chip(level)}<span class="soft">${levelStyles[level].meaning}</span>`)}</div>`;
+<div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${level === 'no' ? 'AWS states that its staff have no way in. You cannot check that.' : levelStyles[level].meaning}</span>`)}</div>`;
 }
 
-function protectionTable(report: AwsReport): Html {
+function comparison(report: AwsReport): Html {
   const head = [
-    'Protection',
-    POSSIBLE,
-    STATED,
+    'Key',
+    'Can AWS technically read the data?',
+    'Can its staff use the key, if its statements hold?',
     'Who has the key material?',
-    'Can AWS use it?',
-    'Would you see that?',
+    'Would you see AWS use it?',
     'Can you cut it off?',
+    'Price',
   ];
-  const rows = countProtections(report).map((row) => [
-    html`${row.name}<small>${count(row.resources, 'resource')}</small>`,
-    chip(row.possible),
-    html`${row.ifStatementsHold.map(([level]) => html`${chip(level)} `)}`,
-    row.material,
-    row.use,
-    row.seen,
-    row.cutOff,
+  const rows = compareWays(report).map((way) => [
+    html`${way.name}<small>${way.resources > 0 ? `${count(way.resources, 'resource')} here` : 'None found here'}</small>`,
+    chip(way.possible),
+    statedChip(way.ifStatementsHold),
+    way.material,
+    way.seen,
+    way.cutOff,
+    way.price,
   ]);
-  return html`<h2>What the keys change</h2>
-<p class="soft">With server-side encryption, AWS's services always see the plaintext, so the rows are ranked by what differs, worst first.
-The second answer depends on the service, because AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances, and none of the others here.
+  const others = (['none', 'unknown'] as const).flatMap((protection) => {
+    const n = report.resources.filter((each) => each.protection === protection).length;
+    return n === 0 ? [] : `${report.protections[protection].name}: ${count(n, 'resource')}.`;
+  });
+  return html`<h2 id="ways">The six ways to keep a key</h2>
+<p>In all six, AWS's software uses the key and sees the plaintext. Only with an external key can you end that without AWS's help.</p>
+${table(head, rows)}${others.length > 0 ? html`<p>Outside this table. ${others.join(' ')}</p>` : ''}
+<p class="soft">The data is often less safe than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
+so even if it holds, the answer for data in S3 or RDS is "${levelWords('for-now')}" at best.
 For EBS volumes it is not known, because the types of instances are not examined.
-A bucket is judged by its default for new objects, and older ones may be worse.</p>${table(head, rows)}`;
+A bucket is judged by its default for new objects, and older ones may be worse. ${priceNote}</p>`;
 }
 
 function findingsOfKind(report: AwsReport, kind: FindingKind): Html {
@@ -189,7 +211,7 @@ function lists({ resources, keys, protections }: AwsReport): Html {
         html`${each.name}<small>${each.account}, ${each.region}</small>`,
         html`${protections[each.protection].name}<small>${detail(each)}</small>`,
         chip(each.possible),
-        chip(each.ifStatementsHold),
+        statedChip(each.ifStatementsHold),
         outsidersText(each.access),
       ]);
     const cut = all.length > MOST_ROWS ? ` These are the worst ${MOST_ROWS}, and the CSV has all.` : '';

@@ -1,0 +1,57 @@
+/** The six ways to keep a key on AWS, which the page compares whichever of them the accounts use. */
+import { prices } from '../../prices.ts';
+import {
+  judgeArrangement,
+  type ProtectionWords,
+  protectionWords,
+  type TwoLevels,
+} from '../judge/arrangements.ts';
+import type { JudgedResource } from '../judge/inventory.ts';
+import type { AwsReport } from '../judge/report.ts';
+
+/** Its levels are those of the key alone. */
+export interface ComparedWay extends ProtectionWords, TwoLevels {
+  /** The number of the report's resources that use it. */
+  readonly resources: number;
+  readonly price: string;
+}
+
+const PER_KEY = `$${prices.key.usd} a month for each key`;
+
+/** Returns the ways, from the one that gives AWS the most to the one that gives it the least. */
+export function compareWays({ resources, findings, remedies }: AwsReport): readonly ComparedWay[] {
+  const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
+  const wayOf = ({ protection, keys }: JudgedResource) => {
+    if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
+    return protection === 'aws-managed' ? 'aws-owned' : protection;
+  };
+  const users = Map.groupBy(resources, wayOf);
+  const way = (id: ReturnType<typeof wayOf>, price: string): ComparedWay => {
+    const protection = id === 'exported' ? 'imported' : id;
+    return {
+      ...protectionWords[protection],
+      ...judgeArrangement(protection, 'stated'),
+      resources: users.get(id)?.length ?? 0,
+      price,
+    };
+  };
+  const priceOfStore = (wanted: string) =>
+    remedies.find(({ store }) => store === wanted)?.price ?? 'Not offered in this partition of AWS';
+  return [
+    {
+      ...way('aws-owned', 'Free'),
+      name: "AWS's key, owned or managed",
+      material: 'AWS',
+      seen: 'Only for a managed key, if AWS writes it to CloudTrail',
+    },
+    way('kms', PER_KEY),
+    way('imported', PER_KEY),
+    {
+      ...way('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
+      name: 'Key exported from CloudHSM',
+      material: 'AWS, in KMS, and whoever has a copy. The HSM no longer protects it',
+    },
+    way('cloudhsm', priceOfStore('cloudhsm')),
+    way('external', priceOfStore('external')),
+  ];
+}

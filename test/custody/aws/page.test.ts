@@ -1,0 +1,40 @@
+/** The page's comparison of the ways to keep a key. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { remedies } from '../../../src/custody/aws/judge/remedies.ts';
+import { awsPage } from '../../../src/custody/aws/render/page.ts';
+import { compareWays } from '../../../src/custody/aws/render/ways.ts';
+import { reportWith } from './support.ts';
+
+const demo = await reportWith({});
+
+test('the demo uses each of the six ways, and no resource is counted twice', () => {
+  const counts = compareWays(demo).map(({ resources }) => resources);
+  assert.deepEqual(counts, [12, 7, 1, 2, 1, 2]);
+  assert.match(awsPage(demo), /Not encrypted: 3 resources\. Not known: 1 resource\./);
+});
+
+test('an account without data still sees all six ways with their prices', () => {
+  const empty = { ...demo, resources: [], keys: [], findings: [] };
+  assert.equal(awsPage(empty).match(/None found here/g)?.length, 6);
+  assert.deepEqual(
+    compareWays(empty).map(({ price }) => price.split(' ')[0]),
+    ['Free', '$1', '$1', '$1', '$2,336', '$1'],
+  );
+});
+
+test('a key store that the partition lacks is compared, but has no price', () => {
+  const ways = compareWays({ ...demo, remedies: remedies(['aws-cn']) });
+  assert.equal(ways.filter(({ price }) => price.startsWith('Not offered')).length, 2);
+});
+
+test('only encrypting before AWS gets a green "No", and "for now" always says how it ends', async () => {
+  const report = await reportWith({
+    'lambda:ListFunctions': { Functions: [{ FunctionName: 'f', KMSKeyArn: 'alias/shop' }] },
+  });
+  const page = awsPage(report);
+  assert.equal(page.match(/class="(?:level )?no"/g)?.length, 1);
+  assert.match(page, /class="on-trust"/);
+  for (const { ifStatementsHold, protection } of report.resources)
+    if (ifStatementsHold === 'for-now') assert.doesNotMatch(report.protections[protection].cutOff, /^No/);
+});
