@@ -4,6 +4,7 @@ import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { ChunkedDecoder } from '../../../src/server/platform/api/rest-xml/aws-chunked.ts';
 import { parseLongXml, parseXml, type XmlNode } from '../../../src/server/platform/api/rest-xml/xml.ts';
 import { parseCors } from '../../../src/server/services/s3/model/buckets/cors.ts';
+import { parseConfiguration } from '../../../src/server/services/s3/model/buckets/cost-configurations.ts';
 import { parsePublicAccessBlock } from '../../../src/server/services/s3/model/buckets/public-access.ts';
 import { parseSize, parseTime } from '../../../src/server/services/s3/model/conditions.ts';
 import {
@@ -149,6 +150,39 @@ export const s3Targets: Targets = {
       xml('Prefix', 'b'),
       xml('NoncurrentVersionExpiration', xml('NoncurrentDays', 1)),
     ),
+  ),
+  'lifecycle transitions': ofXml(
+    parseLifecycle,
+    xml(
+      'Rule',
+      xml('Status', 'Enabled'),
+      xml('Prefix', 'a'),
+      xml('Transition', xml('Days', 30), xml('StorageClass', 'STANDARD_IA')),
+      xml('NoncurrentVersionTransition', xml('NoncurrentDays', 1), xml('StorageClass', 'GLACIER')),
+    ),
+  ),
+  'analytics configuration': ofXml(
+    (document) => parseConfiguration('Analytics', 'a', document),
+    xml('Id', 'a'),
+    xml(
+      'StorageClassAnalysis',
+      xml(
+        'DataExport',
+        xml('OutputSchemaVersion', 'V_1'),
+        xml('Destination', xml('S3BucketDestination', xml('Format', 'CSV'), xml('Bucket', 'arn:aws:s3:::b'))),
+      ),
+    ),
+  ),
+  'tiering configuration': ofXml(
+    (document) => parseConfiguration('IntelligentTiering', 'a', document),
+    xml('Id', 'a'),
+    xml('Status', 'Enabled'),
+    xml('Tiering', xml('AccessTier', 'ARCHIVE_ACCESS'), xml('Days', 90)),
+  ),
+  'metrics configuration': ofXml(
+    (document) => parseConfiguration('Metrics', 'a', document),
+    xml('Id', 'a'),
+    xml('Filter', xml('And', xml('Prefix', 'a'), TAG)),
   ),
   'default encryption': ofXml(
     parseBucketEncryption,
