@@ -63,8 +63,9 @@ export class ApiClient {
     this.#profile = profile;
   }
 
-  static async open(options: ProfileOptions): Promise<ApiClient> {
-    return new ApiClient(await loadProfile(options), options);
+  /** A command that calls only one service names it, as in an ARN. See `endpointVariable`. */
+  static async open(options: ProfileOptions, service?: string): Promise<ApiClient> {
+    return new ApiClient(await loadProfile(options, process.env, service), options);
   }
 
   get region(): string {

@@ -39,6 +39,20 @@ export const addProfileOptions = optionGroup((command) =>
 export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
 
 /**
+ * Returns the name of the variable that has a service's endpoint, if one is set. As in AWS's SDKs, the
+ * service's own comes first. A command sends all its calls to one server. Unless it calls only another
+ * service, that is the server with the keys, because an emulator of other services lacks Lockholm's own API.
+ */
+export const endpointVariable = (env: ProfileSettings, service = 'kms'): string | undefined =>
+  [`AWS_ENDPOINT_URL_${service.toUpperCase()}`, 'AWS_ENDPOINT_URL'].find((name) => env[name]);
+
+/** Returns the value of `endpointVariable`. */
+export function endpointInEnvironment(env: ProfileSettings, service?: string): string | undefined {
+  const name = endpointVariable(env, service);
+  return name && env[name];
+}
+
+/**
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
  * user's default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure
  * if one is missing.
@@ -46,9 +60,10 @@ export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf
 export async function loadProfile(
   options: ProfileOptions,
   env: ProfileSettings = process.env,
+  service?: string,
 ): Promise<Profile> {
   const settings = await selectProfile(options, env);
-  const { url, ca, local } = await findServer(options, env, settings);
+  const { url, ca, local } = await findServer(options, env, settings, service);
   const endpoint = URL.parse(url ?? '');
   if (url === undefined && options.profile !== undefined && Object.keys(settings).length === 0)
     throw new Failure(`There is no profile ${options.profile}. To list them: aws configure list-profiles`);
@@ -75,12 +90,18 @@ export async function loadProfile(
  * Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they
  * apply.
  */
-export async function findServer(options: ProfileOptions, env: ProfileSettings, settings: ProfileSettings) {
+export async function findServer(
+  options: ProfileOptions,
+  env: ProfileSettings,
+  settings: ProfileSettings,
+  service?: string,
+) {
   // The data folder may belong to another user.
   const local: ProfileSettings = settings.endpoint_url
     ? {}
     : await readSection(join(options.data, 'config'), 'default').catch(() => ({}));
-  const url = options.endpointUrl || env.AWS_ENDPOINT_URL || settings.endpoint_url || local.endpoint_url;
+  const url =
+    options.endpointUrl || endpointInEnvironment(env, service) || settings.endpoint_url || local.endpoint_url;
   const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
   return { url, ca, local };

@@ -9,6 +9,7 @@ import { addressText } from '../keys/hsm/client/address.ts';
 import {
   addProfileOptions,
   caOverrideAdvice,
+  endpointInEnvironment,
   findServer,
   type ProfileOptions,
   selectProfile,
@@ -65,7 +66,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   const { env } = process;
   const seconds = Number(options.timeout);
   if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
-  const given = options.endpointUrl || env.AWS_ENDPOINT_URL;
+  const given = options.endpointUrl || endpointInEnvironment(env);
   if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
   // The user's default profile may be that of another service.
   const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);

@@ -73,6 +73,7 @@ async function join(path: string, options: Options): Promise<void> {
     printNotice(`${endpoint} has no TLS: the network sees your data.`);
   for (const name of [
     'AWS_ENDPOINT_URL',
+    'AWS_ENDPOINT_URL_KMS',
     'AWS_REGION',
     'AWS_DEFAULT_REGION',
     ...(file.ca ? ['AWS_CA_BUNDLE'] : []),

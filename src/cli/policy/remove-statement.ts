@@ -29,7 +29,8 @@ export function registerRemoveStatement(policy: Command): void {
     .argument('<statements...>', 'the Sid of each, or its position from 0 if it has none')
     .description('remove Allow statements from a policy, and print them');
   addProfileOptions(addServerOptions(command)).action(async (arn, names, options) => {
-    const api = await ApiClient.open({ ...options, region: arn.split(':')[3] || options.region });
+    const [, , service, region] = arn.split(':');
+    const api = await ApiClient.open({ ...options, region: region || options.region }, service);
     const calls = callsFor(api, arn);
     const document: Policy = JSON.parse((await calls.read()) ?? '');
     const all = [document.Statement].flat();

@@ -83,6 +83,10 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     isHeld
       ? Promise.resolve()
       : applyInitFile({ ...front, region, ensureAccount: ensure, exclusively: membership.exclusively });
+  if (front.domain.inForce.isDev && !settings.dev)
+    front.log.warn('this data folder was created with --dev, so never keep real data in it', {
+      advice: 'Set up a new server: lockholm init',
+    });
   const dev = settings.dev && [
     devProtocol({
       rows,

@@ -143,6 +143,7 @@ test('a dev folder stays marked as one, and --dev opens no other folder', async 
   const checking = await startServer({ data });
   try {
     assert.match((await custody()).stdout, /created with --dev/);
+    assert.match(checking.logged(), /created with --dev/);
     const client = (credentials: { accessKeyId: string; secretAccessKey: string }) =>
       new KMSClient({ endpoint: checking.endpoint, region: 'us-east-1', credentials }).send(
         new CreateKeyCommand(),

@@ -17,6 +17,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { bucketDomains } from '../../../src/server/platform/api/bucket-host.ts';
 import { localStackStatus } from '../../../src/server/platform/api/localstack-status.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { shellScript } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
@@ -154,6 +155,38 @@ test('material that cannot be used is refused, and other tags keep their limit',
   await assert.rejects(createWith(material, { Origin: 'EXTERNAL' }), /cannot be used with origin/);
   const Tags = [materialTag(material), { TagKey: 'long', TagValue: 'x'.repeat(257) }];
   await assert.rejects(kms.createKey({ Tags }), { name: 'ValidationException' });
+});
+
+test('beside moto, our commands call the server that has KMS', async () => {
+  const env = {
+    AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
+    AWS_ENDPOINT_URL_KMS: dev.endpoint,
+    AWS_ACCESS_KEY_ID: 'test',
+    AWS_SECRET_ACCESS_KEY: 'test',
+    AWS_REGION: 'us-east-1',
+  };
+  const run = (...args: string[]) => lockholm(args, { env, cwd: tmpdir() });
+  assert.ok((await run('admin', 'wait', '--json')).stdout.includes(dev.endpoint));
+  assert.ok((await run('key', 'list')).stdout.includes(FROM_FILE));
+  // A bucket is where `aws s3api` finds it.
+  const { stderr } = await run('policy', 'remove-statement', 'arn:aws:s3:::in-moto', '0');
+  assert.match(stderr, /The call to http:\/\/127\.0\.0\.1:1 failed/);
+});
+
+test("an init file's tag with material is never stored, and a real server refuses it", async (t) => {
+  const file = join(folder, 'tagged.yaml');
+  const tags = `{team: shop, _custom_key_material_: "${Buffer.alloc(16, 1).toString('base64')}"}`;
+  // The second item finds the key of the first, as a restart does.
+  writeFileSync(file, `keys:\n${`  - {aliases: [alias/tagged], tags: ${tags}}\n`.repeat(2)}`);
+  const server = await startServer({ args: ['--dev', '--init', file] });
+  t.after(() => server.stop());
+  const own = new KMS({ ...client, endpoint: server.endpoint });
+  const KeyId = (await own.describeKey({ KeyId: 'alias/tagged' })).KeyMetadata?.KeyId;
+  assert.deepEqual((await own.listResourceTags({ KeyId })).Tags, [{ TagKey: 'team', TagValue: 'shop' }]);
+  await assert.rejects(
+    startServer({ args: ['--init', file] }).then((started) => started.stop()),
+    /tagged\.yaml:2: key material in a tag can be chosen only with --dev/,
+  );
 });
 
 const WAITED_FOR = {

@@ -5,6 +5,7 @@
  */
 
 import { hash } from 'node:crypto';
+import { Pointer } from 'typebox/value';
 import { ServiceError } from '../../../base/errors.ts';
 import {
   type AccountId,
@@ -119,8 +120,8 @@ function refuseChosenIds({ document, place }: InitPart): void {
   const problems = sections.flatMap((section) =>
     itemsOf(document, section).flatMap((item, i) =>
       Object.entries(section.devOnly)
-        .filter(([member]) => member in item)
-        .map(([member, what]) => `${place([section.name, i, member])}: ${what}`),
+        .filter(([member]) => Pointer.Has(item, `/${member}`))
+        .map(([member, what]) => `${place([section.name, i, ...member.split('/')])}: ${what}`),
     ),
   );
   if (problems.length > 0)

@@ -9,6 +9,7 @@ import { isDifferentPolicy, newTags } from '../../platform/service/init/compare.
 import type { InitHistory } from '../../platform/service/init/history.ts';
 import type { InitSection } from '../../platform/service/init/section.ts';
 import { members, policy, policyProblems, region, tags } from '../../platform/service/init/section.ts';
+import { MATERIAL_TAG } from './rules/chosen-key.ts';
 
 const key = Type.Object(
   {
@@ -47,7 +48,7 @@ export const sections: readonly InitSection<InitKey>[] = [
     name: 'keys',
     item: key,
     secrets: ['material'],
-    devOnly: { id: 'the id of a key' },
+    devOnly: { id: 'the id of a key', [`tags/${MATERIAL_TAG}`]: 'key material in a tag' },
     *problems({ aliases = [], id, policy }, path) {
       yield* policyProblems([...path, 'policy'], policy, 'key');
       if (aliases.length === 0 && id === undefined)
@@ -162,7 +163,10 @@ async function changeKey(
     Tags: readonly { readonly TagKey: string; readonly TagValue: string }[];
   }>('kms.ListResourceTags', { KeyId });
   const shown = Tags.map(({ TagKey, TagValue }) => ({ Key: TagKey, Value: TagValue }));
-  const missing = newTags(tags, shown).map(({ Key, Value }) => ({ TagKey: Key, TagValue: Value }));
+  // Only CreateKey keeps that tag out of the key's tags and the audit log.
+  const missing = newTags(tags, shown)
+    .filter(({ Key }) => Key !== MATERIAL_TAG)
+    .map(({ Key, Value }) => ({ TagKey: Key, TagValue: Value }));
   if (missing.length > 0) await calls.call('kms.TagResource', { KeyId, Tags: missing });
 }
 

@@ -173,6 +173,9 @@ test('material that fails to unwrap or has the wrong size is refused, and the to
     await attempt(oaepKey, oaep()(oaepKey.PublicKey, wrong), 'IncorrectKeyMaterialException');
     await attempt(wrapKey, rsaAesKeyWrap()(wrapKey.PublicKey, wrong), 'IncorrectKeyMaterialException');
   }
+  const EncryptedKeyMaterial = oaep()(oaepKey.PublicKey, shortKey);
+  const short = { KeyId, ImportToken: oaepKey.ImportToken, EncryptedKeyMaterial, ...FOREVER };
+  await assert.rejects(kms.call('ImportKeyMaterial', short), /SYMMETRIC_DEFAULT takes 32 bytes/);
   assert.equal((await describe(KeyId)).KeyState, 'PendingImport');
   await kms.call('ImportKeyMaterial', {
     KeyId,

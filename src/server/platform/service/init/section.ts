@@ -14,7 +14,7 @@ export interface InitSection<Item = object> {
   readonly item: TSchema;
   /** Members that must not influence what the server stores about the file. */
   readonly secrets: readonly string[];
-  /** Members that need `--dev`, each with what it chooses. */
+  /** Members that need `--dev`, each with what it chooses. `tags/name` is a member of `tags`. */
   readonly devOnly: Readonly<Record<string, string>>;
   /** Finds what is wrong with an item that fits the schema. `path` leads to the item. */
   problems(item: Item, path: readonly string[], folder: string): Iterable<SchemaProblem>;

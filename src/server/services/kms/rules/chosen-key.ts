@@ -11,8 +11,8 @@ import { keyRowId, keyTable } from '../key.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 
 /** Tags of CreateKey, which LocalStack introduced. */
-const ID = '_custom_id_';
-const MATERIAL = '_custom_key_material_';
+const ID_TAG = '_custom_id_';
+export const MATERIAL_TAG = '_custom_key_material_';
 
 /**
  * Returns the id that the request chose, or undefined for a random one. Throws AlreadyExistsException if the
@@ -24,7 +24,7 @@ export async function chosenKeyId(
   { rows, takesChosenIds }: Kms,
 ): Promise<KeyId | undefined> {
   if (!takesChosenIds) return undefined;
-  const text = call.chosenId ?? tags.find(({ TagKey }) => TagKey === ID)?.TagValue.trim();
+  const text = call.chosenId ?? tags.find(({ TagKey }) => TagKey === ID_TAG)?.TagValue.trim();
   if (text === undefined) return undefined;
   const id = parseKeyId(text);
   if (id === undefined || id.startsWith('mrk-') !== multiRegion)
@@ -38,7 +38,7 @@ export async function chosenKeyId(
 
 /** The request is not validated yet, so a tag may be null or lack its value. */
 const isMaterial = (tag: Partial<Tag> | null): boolean =>
-  tag?.TagKey === MATERIAL && tag.TagValue !== undefined;
+  tag?.TagKey === MATERIAL_TAG && tag.TagValue !== undefined;
 
 /**
  * Removes the tag with the material. It must not be stored or journalled, and a private key is longer than
@@ -56,9 +56,11 @@ export function chosenMaterial(
 ): Uint8Array | undefined {
   const text = takesChosenIds ? tags.find(isMaterial)?.TagValue : undefined;
   if (text === undefined) return undefined;
-  if (origin !== 'AWS_KMS') throw unsupported(`The tag ${MATERIAL} cannot be used with origin ${origin}.`);
+  if (origin !== 'AWS_KMS')
+    throw unsupported(`The tag ${MATERIAL_TAG} cannot be used with origin ${origin}.`);
   const material = Buffer.from(text, 'base64');
-  if (material.length === 0) throw validationError(`The tag ${MATERIAL} must hold key material in base64.`);
+  if (material.length === 0)
+    throw validationError(`The tag ${MATERIAL_TAG} must hold key material in base64.`);
   return material;
 }
 
@@ -66,6 +68,6 @@ export function chosenMaterial(
 export function explainUnfitMaterial(error: unknown): never {
   if (!(error instanceof EngineError) || error.code !== 'incorrect-material') throw error;
   throw validationError(
-    `The tag ${MATERIAL} must hold a private RSA or ECC key of the key spec, as DER in base64.`,
+    `The tag ${MATERIAL_TAG} must hold a private RSA or ECC key of the key spec, as DER in base64.`,
   );
 }

@@ -124,5 +124,7 @@ const notOfSpec = ({ keySpec }: KeyRecord): ServiceError =>
   incorrectKeyMaterial(
     isKeyPair(keySpec)
       ? `The key material is not a private key of key spec ${keySpec} in PKCS #8, DER-encoded.`
-      : 'The key material has the wrong size.',
+      : `The key material has the wrong size: key spec ${keySpec} takes ${materialSize(keySpecs[keySpec])} bytes.`,
   );
+const materialSize = ({ family, size }: { readonly family: string; readonly size: number }): string =>
+  family === 'hmac' ? `${size / 8} to 128` : `${size / 8}`;
