@@ -30,6 +30,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/xks/',
     'base/crypto/pkcs11-uri.ts',
     'custody/aws/judge/report.ts',
+    'custody/aws/judge/selection.ts',
     'custody/facts-file.ts',
     'server/custody/rate/fail-if.ts',
     'keys/seal/file/',

@@ -58,7 +58,7 @@ test('the printed policy has only actions of IAM that list or read settings, and
     // Of the actions that begin with Get, some return content. These return only a setting.
     assert.match(
       name,
-      /^(?:List|Describe|LookupEvents$)|^Get.*(?:Policy|Attributes|Acl|Location|Configuration|Block)$/,
+      /^(?:List|Describe|LookupEvents$|GetResources$)|^Get.*(?:Policy|Attributes|Acl|Location|Configuration|Block)$/,
       action,
     );
   }

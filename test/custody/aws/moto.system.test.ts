@@ -89,7 +89,7 @@ test('only the calls that moto lacks are gaps', () => {
 test('policies, a grant, shared snapshots and a role let outsiders in', () => {
   const open = report.findings.filter(({ kind }) => kind === 'public' || kind === 'other-accounts');
   assert.deepEqual(
-    open.map(({ text }) => text.replace(/snap-\w+/, 'ID')),
+    open.map(({ text }) => text.replace(/snap-\w+/, 'ID')).sort(),
     [
       'EBS snapshot ID is open to everybody by sharing.',
       'ECR repository owned-images is open to everybody by its policy.',
@@ -98,7 +98,7 @@ test('policies, a grant, shared snapshots and a role let outsiders in', () => {
       `Key alias/shop is open to account ${OTHER} by a grant.`,
       `RDS snapshot none-snapshot is open to account ${OTHER} by sharing.`,
       `Role vendor is open to account ${OTHER} by its policy.`,
-    ],
+    ].sort(),
   );
 });
 

@@ -373,7 +373,7 @@ test('hostile names cannot inject into the page, the CSV or the terminal', async
     assert.ok(!output.includes('\u001b') && !output.includes('\u202e'));
 });
 
-test('the summary has at most 30 lines of 80 columns, with every protection and finding and long names', async () => {
+test('the summary has at most 40 lines of 80 columns, with every protection and finding and long names', async () => {
   const demo = await reportWith({
     'kms:ListAliases': {
       Aliases: [
@@ -388,6 +388,6 @@ test('the summary has at most 30 lines of 80 columns, with every protection and 
       { ...demo, level, resources, findings: [...demo.findings, { ...finding, kind: 'imported' }] },
       80,
     );
-    assert.ok(lines.length <= 30 && lines.every(({ length }) => length <= 80), lines.join('\n'));
+    assert.ok(lines.length <= 40 && lines.every(({ length }) => length <= 80), lines.join('\n'));
   }
 });

@@ -74,7 +74,8 @@ export function assertNoBetter(before: AwsReport, after: AwsReport, what: string
 export async function refuseEachCall(text: string): Promise<number> {
   const file: { calls: { call: string }[] } = JSON.parse(text);
   const before = await reportOf(Recording.parse(text));
-  for (const refused of file.calls) {
+  // Tags matter only to a selection, which has its own test.
+  for (const refused of file.calls.filter(({ call }) => call !== 'tag:GetResources')) {
     const calls = file.calls.map((each) =>
       each === refused ? { ...each, output: undefined, error: 'Refused' } : each,
     );

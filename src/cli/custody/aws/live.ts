@@ -17,6 +17,7 @@ import type { LiveOptions } from './options.ts';
 /** Examines one account after the other, which bounds the number of open connections. */
 export async function examineLive(
   options: LiveOptions,
+  { withTags = false } = {},
 ): Promise<{ recording: Recording; surveys: readonly AccountSurvey[] }> {
   checkOptions(options);
   const progress = progressLine();
@@ -41,7 +42,7 @@ export async function examineLive(
   try {
     await checkRegions(recording);
     for (const account of accounts) {
-      surveys.push(await surveyAccount(recording, account));
+      surveys.push(await surveyAccount(recording, account, { withTags }));
       // An account's resources can name keys of other accounts, so any connection may be open.
       for (const { close } of entries.values()) close?.();
     }

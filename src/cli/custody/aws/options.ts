@@ -22,6 +22,21 @@ export const addAwsOptions = optionGroup((command) =>
       ).conflicts('role'),
     )
     .option('--region <name>', 'examine only this Region, not all enabled ones; may be repeated', repeat)
+    .option(
+      '--only <selector>',
+      'judge only the resources that match arn:PATTERN, kind:KIND or tag:KEY=VALUE; may be repeated',
+      repeat,
+    )
+    .option(
+      '--except <selector>',
+      'leave out the resources, keys and roles that match; may be repeated',
+      repeat,
+    )
+    .option(
+      '--baseline <file>',
+      'show the changes since this saved file, and apply --fail-if only to what is new or worse',
+      parsePath,
+    )
     .option('--html <file>', 'write the report as a self-contained HTML page', parsePath)
     .option('--csv <file>', 'write a row for each resource and key', parsePath)
     .option('--json', 'print the whole report as JSON')
@@ -45,6 +60,9 @@ export const addAwsOptions = optionGroup((command) =>
         'from',
         'demo',
         'failIf',
+        'only',
+        'except',
+        'baseline',
       ]),
     ),
 );

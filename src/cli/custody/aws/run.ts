@@ -2,7 +2,7 @@ import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
 import { Recording, RecordingError } from '../../../custody/aws/collect/recording.ts';
-import { type AccountSurvey, RegionError, surveyAccount } from '../../../custody/aws/collect/survey.ts';
+import { RegionError, surveyAccount } from '../../../custody/aws/collect/survey.ts';
 import { demoRecording } from '../../../custody/aws/demo.ts';
 import { findingKinds } from '../../../custody/aws/judge/findings.ts';
 import {
@@ -12,6 +12,12 @@ import {
   parseAwsCheck,
   runAwsCheck,
 } from '../../../custody/aws/judge/report.ts';
+import {
+  needsTags,
+  parseSelector,
+  type Selection,
+  SelectionError,
+} from '../../../custody/aws/judge/selection.ts';
 import { awsCsv } from '../../../custody/aws/render/csv.ts';
 import { awsPage } from '../../../custody/aws/render/page.ts';
 import { levelStyles } from '../../../custody/levels.ts';
@@ -30,11 +36,10 @@ export async function runAws(options: AwsOptions): Promise<void> {
   const checks = new Map((options.failIf ?? []).map((text) => [text, requireCheck(text)]));
   // A mistyped folder must not waste a long run.
   for (const file of [options.save, options.html, options.csv]) if (file) await access(dirname(file));
-  const { recording, surveys } = await examine(options).catch((error: unknown) => {
-    if (error instanceof RecordingError) throw new Failure(`${options.from}: ${error.message}`, EXIT_USAGE);
-    throw error instanceof RegionError ? new Failure(error.message, EXIT_USAGE) : error;
+  const { recording, report } = await examine(options).catch((error: unknown) => {
+    const isUsage = error instanceof RegionError || error instanceof SelectionError;
+    throw isUsage ? new Failure(error.message, EXIT_USAGE) : error;
   });
-  const report = buildAwsReport(recording.head, surveys);
   if (options.save) await writePrivately(options.save, await recording.format());
   if (options.html) await writePrivately(options.html, awsPage(report));
   if (options.csv) await writePrivately(options.csv, awsCsv(report));
@@ -57,21 +62,40 @@ function requireCheck(text: string): AwsCheck {
   throw new Failure(`--fail-if takes for-ever, for-now, or one of ${findingKinds.join(', ')}.`, EXIT_USAGE);
 }
 
-async function examine(
-  options: AwsOptions,
-): Promise<{ recording: Recording; surveys: readonly AccountSurvey[] }> {
-  if (!options.demo && !options.from) return (await import('./live.ts')).examineLive(options);
-  const recording = options.from ? Recording.parse(await readFile(options.from, 'utf8')) : demoRecording();
-  const surveys = await Promise.all(
-    recording.head.accounts.map((account) => surveyAccount(recording, account)),
-  );
-  return { recording, surveys };
+async function examine(options: AwsOptions): Promise<{ recording: Recording; report: AwsReport }> {
+  const selection = parseSelection(options);
+  // A saved file has the tags, so that any selection can be applied to it later.
+  const reading = { withTags: Boolean(options.save || (selection && needsTags(selection))) };
+  const replay = async (recording: Recording) => {
+    const { head } = recording;
+    const surveys = await Promise.all(head.accounts.map((each) => surveyAccount(recording, each, reading)));
+    return { recording, head, surveys };
+  };
+  const baseline = options.baseline ? await replay(await readRecording(options.baseline)) : undefined;
+  const { recording, surveys } =
+    options.demo || options.from
+      ? await replay(options.from ? await readRecording(options.from) : demoRecording())
+      : await (await import('./live.ts')).examineLive(options, reading);
+  return { recording, report: buildAwsReport(recording.head, surveys, { selection, baseline }) };
+}
+
+const parseSelection = ({ only = [], except = [] }: AwsOptions): Selection | undefined =>
+  only.length + except.length > 0
+    ? { only: only.map(parseSelector), except: except.map(parseSelector) }
+    : undefined;
+
+async function readRecording(file: string): Promise<Recording> {
+  try {
+    return Recording.parse(await readFile(file, 'utf8'));
+  } catch (error) {
+    throw error instanceof RecordingError ? new Failure(`${file}: ${error.message}`, EXIT_USAGE) : error;
+  }
 }
 
 function enforce(report: AwsReport, checks: ReadonlyMap<string, AwsCheck>): void {
   const byCode = Map.groupBy(checks, ([, check]) => runAwsCheck(report, check));
   for (const [code, words] of [
-    [3, 'A condition is met'],
+    [3, `A condition is met${report.baseline ? ' by what is new or worse' : ''}`],
     [4, 'Not everything could be examined, so this cannot be excluded'],
   ] as const) {
     const failed = byCode.get(code);

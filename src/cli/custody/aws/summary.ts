@@ -1,7 +1,8 @@
-/** The report on AWS accounts in at most 30 lines, whatever the accounts contain. */
+/** The report on AWS accounts in at most 40 lines, whatever the accounts contain. A baseline adds up to 12. */
 
 import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import { type AwsReport, countProtections, type ProtectionCount } from '../../../custody/aws/judge/report.ts';
+import { changesTitle, changeText, costText, MOVES_TITLE } from '../../../custody/aws/render/plan.ts';
 import {
   answerReason,
   answerWords,
@@ -12,12 +13,15 @@ import {
   notAwsNotes,
   QUESTION,
   scopeText,
+  selectionNotes,
   some,
 } from '../../../custody/aws/render/words.ts';
 import { levelWords } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 
-const MOST_LINES = 30;
+const MOST_LINES = 40;
+const MOST_MOVES = 3;
+const MOST_CHANGES = 5;
 /** The width of the table without its last column. */
 const FIRST_COLUMNS = 56;
 const NARROWEST = 80;
@@ -29,18 +33,43 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
   const head = [
     ...notAwsNotes(report),
     ...(report.isDemo ? [] : [scopeText(report)]),
+    ...selectionNotes(report).flatMap((note) => clamp(wrapText(note, width - 2), 2)),
     QUESTION,
     ...paragraph(`${answerWords(report)}. ${answerReason(report)}`, width),
     ...protectionLines(report, width),
     '',
   ];
   const foot = [
+    ...moveLines(report, width),
     '',
     ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
     ...clamp(wrapText(gapsText(report), width - 2), 2),
     `For evidence, remedies, prices and sources, ${page ? `open ${page}` : 'add --html FILE'}.`,
   ];
-  return [...head, ...findingLines(report, width, MOST_LINES - head.length - foot.length), ...foot];
+  return [
+    ...head,
+    ...findingLines(report, width, MOST_LINES - head.length - foot.length),
+    ...foot,
+    ...changeLines(report, width),
+  ];
+}
+
+function moveLines({ plan }: AwsReport, width: number): readonly string[] {
+  if (plan.moves.length === 0) return [];
+  const first = plan.moves
+    .slice(0, MOST_MOVES)
+    .flatMap(({ kind, name, step }, index) =>
+      clamp(wrapText(`${index + 1}. ${kind} ${name}: ${step}`, width - 2), 2),
+    );
+  return ['', ...wrapText(`${MOVES_TITLE}. ${costText(plan)}`, width), ...first];
+}
+
+function changeLines({ baseline }: AwsReport, width: number): readonly string[] {
+  if (baseline === undefined) return [];
+  const first = baseline.changes
+    .slice(0, MOST_CHANGES)
+    .flatMap((change) => clamp(wrapText(changeText(change), width - 2, '  '), 2));
+  return ['', `${changesTitle(baseline)}.`, ...first];
 }
 
 const clamp = (lines: readonly string[], most: number): readonly string[] =>

@@ -59,6 +59,11 @@ export const calls = {
     keep: { Accounts: [{ Id: text, State: text }] },
   },
   'ec2:DescribeRegions': { topic: 'names', keep: { Regions: [{ RegionName: text }] } },
+  'tag:GetResources': {
+    topic: 'names',
+    pages: ['PaginationToken', 'PaginationToken'],
+    keep: { ResourceTagMappingList: [{ ResourceARN: text, Tags: [{ Key: text, Value: text }] }] },
+  },
   'iam:ListRoles': {
     topic: 'access',
     pages: byMarker,

@@ -20,6 +20,7 @@ import * as es from '@aws-sdk/client-opensearch';
 import * as organizations from '@aws-sdk/client-organizations';
 import * as rds from '@aws-sdk/client-rds';
 import * as redshift from '@aws-sdk/client-redshift';
+import * as tag from '@aws-sdk/client-resource-groups-tagging-api';
 import * as s3 from '@aws-sdk/client-s3';
 import * as s3control from '@aws-sdk/client-s3-control';
 import * as secretsmanager from '@aws-sdk/client-secrets-manager';
@@ -52,6 +53,7 @@ export const clients = {
   sns: sns.SNSClient,
   sqs: sqs.SQSClient,
   ssm: ssm.SSMClient,
+  tag: tag.ResourceGroupsTaggingAPIClient,
 } as const;
 
 export const commands = {
@@ -116,4 +118,5 @@ export const commands = {
   'sqs:ListQueues': sqs.ListQueuesCommand,
   'sqs:GetQueueAttributes': sqs.GetQueueAttributesCommand,
   'ssm:DescribeParameters': ssm.DescribeParametersCommand,
+  'tag:GetResources': tag.GetResourcesCommand,
 } as const;

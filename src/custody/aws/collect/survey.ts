@@ -10,6 +10,7 @@ import { examineNamedKeys } from './named-keys.ts';
 import { policyOpenings } from './outsiders.ts';
 import type { AwsAccount, Recording } from './recording.ts';
 import { Scope } from './scope.ts';
+import { type RegionTags, readTags } from './tags.ts';
 
 export interface AwsRole {
   readonly name: string;
@@ -31,6 +32,8 @@ export interface AccountSurvey {
   readonly roles: readonly AwsRole[];
   readonly backups: readonly HsmBackup[];
   readonly events: readonly TrailEvent[];
+  /** It is empty unless tags were asked for. */
+  readonly tags: readonly RegionTags[];
   readonly gaps: readonly Gap[];
 }
 
@@ -48,10 +51,15 @@ const NOTHING = {
   roles: [],
   backups: [],
   events: [],
+  tags: [],
 };
 
 /** Examines all Regions of an account at once. It never rejects because a call failed. */
-export async function surveyAccount(recording: Recording, account: AwsAccount): Promise<AccountSurvey> {
+export async function surveyAccount(
+  recording: Recording,
+  account: AwsAccount,
+  { withTags = false } = {},
+): Promise<AccountSurvey> {
   const gaps: Gap[] = [];
   const home = new Scope(recording, gaps, account, account.home);
   if (account.refusal) {
@@ -61,11 +69,12 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
   const { regions, skipped } = await chooseRegions(home);
   const everywhere = async <T>(examine: (scope: Scope) => Promise<readonly T[]>): Promise<T[]> =>
     (await Promise.all(regions.map((region) => examine(home.about(undefined, region))))).flat();
-  const [keys, backups, events, roles, ...resources] = await Promise.all([
+  const [keys, backups, events, roles, tags, ...resources] = await Promise.all([
     everywhere(examineKeys),
     everywhere(examineBackups),
     everywhere(lookUpEvents),
     examineRoles(home),
+    withTags ? everywhere(readTags) : [],
     examineBuckets(home),
     ...regionalKinds.map(everywhere),
   ]);
@@ -80,6 +89,7 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
     backups,
     events,
     roles,
+    tags,
     resources: resources.flat(),
     gaps,
   };

@@ -5,6 +5,7 @@ import type { Opening } from '../collect/outsiders.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { cheapWayFinder } from './cheap-way.ts';
 import type { AwsInventory, JudgedKey, JudgedResource } from './inventory.ts';
+import { stakeOf } from './moves.ts';
 
 export const findingKinds = [
   'cheap-way',
@@ -71,6 +72,8 @@ export interface AwsFinding {
   /** One sentence, which begins with its name. */
   readonly text: string;
   readonly evidence: readonly string[];
+  /** Phrases such as `is disabled`, one for each way in or risk. A baseline is compared by them. */
+  readonly causes: readonly string[];
   /** Whether it may turn out to be harmless. Such findings come last in their kind. */
   readonly isDoubtful: boolean;
   /** The day on which data becomes unreadable. */
@@ -81,9 +84,7 @@ export interface AwsFinding {
 
 export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
 
-/**
- * Within a kind, certain findings come first, then the earliest dates, and then the keys with the most data.
- */
+/** Returns the findings in the order of `rankFindings`. */
 export function collectFindings(
   { keys, resources }: AwsInventory,
   surveys: readonly AccountSurvey[],
@@ -100,7 +101,7 @@ export function collectFindings(
   const findCheapWay = cheapWayFinder(backups, events);
   const ofImport = (key: JudgedKey): AwsFinding => {
     const signs = findCheapWay(key);
-    const about = { arn: key.arn, data: under(key.arn), isDoubtful: false };
+    const about = { arn: key.arn, data: under(key.arn), causes: [], isDoubtful: false };
     if (signs === undefined)
       return { ...about, kind: 'imported', text: `Key ${key.name} is imported.`, evidence: [] };
     return {
@@ -110,7 +111,7 @@ export function collectFindings(
       evidence: signs.evidence,
     };
   };
-  const plain = { evidence: [], data: [], isDoubtful: false };
+  const plain = { evidence: [], causes: [], data: [], isDoubtful: false };
   const found: AwsFinding[] = [
     ...keys.filter(({ protection }) => protection === 'imported').map(ofImport),
     ...resources
@@ -130,9 +131,33 @@ export function collectFindings(
     ...surveys.flatMap(({ roles }) => roles).flatMap((role) => ofAccess(`Role ${role.name}`, role)),
     ...keys.flatMap((key) => (key.risk ? ofRisk(key, key.risk, under(key.arn)) : [])),
   ];
-  const rank = ({ kind, isDoubtful }: AwsFinding) => 2 * findingKinds.indexOf(kind) + Number(isDoubtful);
+  return rankFindings(found, resources);
+}
+
+/**
+ * The kind of finding with the most data at stake comes first. Within a kind, certain findings come first,
+ * then the earliest dates, and then those with the most data.
+ */
+function rankFindings(
+  found: readonly AwsFinding[],
+  resources: readonly JudgedResource[],
+): readonly AwsFinding[] {
+  const weights = new Map(resources.map((each) => [each.arn, stakeOf(each)]));
+  const weigh = (findings: readonly AwsFinding[]) => {
+    const arns = new Set(findings.flatMap((each) => [each, ...each.data].map(({ arn }) => arn)));
+    return [...arns].reduce((sum, arn) => sum + (weights.get(arn) ?? 0), 0);
+  };
+  const stakes = new Map(found.map((each) => [each, weigh([each])]));
+  const stake = (finding: AwsFinding) => stakes.get(finding) ?? 0;
   const day = ({ due }: AwsFinding) => (due ? Date.parse(due) : Number.MAX_VALUE);
-  return found.sort((a, b) => rank(a) - rank(b) || day(a) - day(b) || b.data.length - a.data.length);
+  return findingKinds
+    .map((kind) => found.filter((each) => each.kind === kind))
+    .sort((a, b) => weigh(b) - weigh(a))
+    .flatMap((ofKind) =>
+      ofKind.sort(
+        (a, b) => Number(a.isDoubtful) - Number(b.isDoubtful) || day(a) - day(b) || stake(b) - stake(a),
+      ),
+    );
 }
 
 const ofRisk = ({ arn, name }: JudgedKey, { what, on }: KeyRisk, data: AwsFinding['data']): AwsFinding => ({
@@ -140,6 +165,7 @@ const ofRisk = ({ arn, name }: JudgedKey, { what, on }: KeyRisk, data: AwsFindin
   arn,
   text: `Key ${name} ${what}${on ? ` on ${on}` : ''}.`,
   ...(on && { due: on }),
+  causes: [what],
   evidence:
     data.length > 0 ? [] : ['No examined resource names it, but older objects or other accounts may.'],
   isDoubtful: data.length === 0,
@@ -159,13 +185,15 @@ function ofAccess(
   return [
     ...Map.groupBy(certainFirst, ({ isPublic }): FindingKind => (isPublic ? 'public' : 'other-accounts')),
   ].map(([kind, openings]) => {
-    const [first, ...others] = new Set(openings.map(describe));
+    const causes = [...new Set(openings.map(describe))];
+    const [first, ...others] = causes;
     const isDoubtful = openings.every(({ doubt }) => doubt);
     return {
       kind,
       arn,
       text: `${name} ${first}.`,
       evidence: others.map((text) => `It ${text}.`),
+      causes,
       data,
       isDoubtful,
     };

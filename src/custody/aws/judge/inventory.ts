@@ -102,6 +102,21 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   };
 }
 
+/** Whether some data may be missing from the inventory, or under a key that it does not show. */
+export function hasUnknownKeys({ keys, resources, gaps }: AwsInventory): boolean {
+  const known = new Set(
+    keys.filter((key) => key.protection !== 'unknown' || key.isDeleted).map(({ arn }) => arn),
+  );
+  return (
+    gaps.some(({ topics }) => topics.includes('data')) ||
+    resources.some(
+      (each) =>
+        (each.protection === 'unknown' && !each.isLost) ||
+        each.keys.some((arn) => !known.has(arn) && !isAliasOfAws(arn)),
+    )
+  );
+}
+
 const namesOf = ({ arn, aliases }: AwsKey): readonly string[] => [
   arn,
   ...aliases.map((alias) => arn.slice(0, arn.indexOf(':key/') + 1) + alias),

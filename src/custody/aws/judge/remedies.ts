@@ -20,11 +20,11 @@ export interface AwsRemedy {
   readonly policy?: object;
 }
 
-const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
+export const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 const perKey = `${dollars(prices.key.usd)} a month for each key`;
 
 /** KMS needs two HSMs in a cluster to create a key. */
-const STORE_HSMS = 2;
+export const STORE_HSMS = 2;
 
 /** It does not deny ImportKeyMaterial, which is the only way to restore material that has expired. */
 const guardrail = {

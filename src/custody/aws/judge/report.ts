@@ -6,9 +6,12 @@ import type { RecordingHead } from '../collect/recording.ts';
 import type { Gap } from '../collect/scope.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { type ProtectionWords, protectionWords } from './arrangements.ts';
+import { type Comparison, compareReports, isRegression } from './baseline.ts';
 import { type AwsFinding, collectFindings, type FindingKind, findingKinds, findingRows } from './findings.ts';
-import { type AwsInventory, takeInventory } from './inventory.ts';
+import { type AwsInventory, hasUnknownKeys, takeInventory } from './inventory.ts';
+import { type MovePlan, planMoves } from './moves.ts';
 import { type AwsRemedy, remedies } from './remedies.ts';
+import { type Selection, select } from './selection.ts';
 import { awsStatements, type DatedFact, lawFacts, neverExamined } from './sources.ts';
 
 export interface AwsReport extends AwsInventory {
@@ -24,17 +27,49 @@ export interface AwsReport extends AwsInventory {
   readonly findings: readonly AwsFinding[];
   /** The kinds of finding that a gap may hide. */
   readonly mayHide: readonly FindingKind[];
+  /** Set if the report covers only a selection. `of` is the number of all resources. */
+  readonly selection?: {
+    readonly only: readonly string[];
+    readonly except: readonly string[];
+    readonly of: number;
+  };
+  /** Set if the report was compared with a baseline. */
+  readonly baseline?: Comparison;
+  readonly plan: MovePlan;
   readonly remedies: readonly AwsRemedy[];
   readonly statements: readonly DatedFact[];
   readonly law: readonly DatedFact[];
   readonly neverExamined: readonly string[];
 }
 
+export interface ReportOptions {
+  readonly selection?: Selection | undefined;
+  /** An earlier run. It is judged under the same selection. */
+  readonly baseline?:
+    | { readonly head: RecordingHead; readonly surveys: readonly AccountSurvey[] }
+    | undefined;
+}
+
+/** Throws SelectionError if the selection matches nothing. */
 export function buildAwsReport(
+  head: RecordingHead,
+  surveys: readonly AccountSurvey[],
+  { selection, baseline }: ReportOptions = {},
+): AwsReport {
+  const report = judgeAccounts(head, surveys, selection, 'report');
+  if (baseline === undefined) return report;
+  const before = judgeAccounts(baseline.head, baseline.surveys, selection, 'baseline');
+  return { ...report, baseline: compareReports(before, report) };
+}
+
+function judgeAccounts(
   { at, isDemo, accounts }: RecordingHead,
   surveys: readonly AccountSurvey[],
+  selection: Selection | undefined,
+  purpose: 'report' | 'baseline',
 ): AwsReport {
-  const inventory = takeInventory(surveys);
+  const whole = takeInventory(surveys);
+  const { inventory = whole, leftOut } = (selection && select(whole, surveys, selection, purpose)) ?? {};
   const level = overallLevel(inventory);
   const topics = spoiledTopics(inventory);
   return {
@@ -42,7 +77,15 @@ export function buildAwsReport(
     isDemo,
     accounts: surveys.map(({ id, otherHost, regions, skipped }) => ({ id, otherHost, regions, skipped })),
     ...(level && { level }),
-    findings: collectFindings(inventory, surveys),
+    ...(selection && {
+      selection: {
+        only: selection.only.map(({ text }) => text),
+        except: selection.except.map(({ text }) => text),
+        of: whole.resources.length,
+      },
+    }),
+    findings: collectFindings(inventory, surveys).filter(({ arn }) => !leftOut?.has(arn)),
+    plan: planMoves(inventory.resources),
     mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
     ...inventory,
     protections: protectionWords,
@@ -126,6 +169,7 @@ const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
 export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
   const holds = levelStyles['for-ever'].exitCode;
   const notKnown = levelStyles['not-known'].exitCode;
+  if (report.baseline) return checkChanges(report, report.baseline, check);
   if ('level' in check) {
     if (report.resources.some(({ possible }) => isYes(possible) && failsLimit(possible, check.level)))
       return holds;
@@ -134,4 +178,24 @@ export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
   const kinds = [check.finding, worseKinds[check.finding]];
   if (report.findings.some(({ kind }) => kinds.includes(kind))) return holds;
   return report.mayHide.includes(check.finding) ? notKnown : 0;
+}
+
+/**
+ * With a baseline, a condition holds only for what is new or worse. Gaps count even if the baseline had them
+ * too, because anything may have changed behind them.
+ */
+function checkChanges(report: AwsReport, { changes }: Comparison, check: AwsCheck): 0 | 3 | 4 {
+  const regressions = changes.filter(isRegression);
+  if ('level' in check) {
+    if (regressions.some(({ level }) => level && isYes(level) && failsLimit(level, check.level))) return 3;
+    return report.level === 'not-known' || hasUnknownKeys(report) ? 4 : 0;
+  }
+  const kinds = [check.finding, worseKinds[check.finding] ?? []].flat();
+  if (regressions.some(({ finding }) => finding && kinds.includes(finding))) return 3;
+  // A finding about a key gets worse if more data comes under that key.
+  const keys = new Set(report.keys.map(({ arn }) => arn));
+  const concernsKey = report.findings.some(({ kind, arn }) => kinds.includes(kind) && keys.has(arn));
+  return kinds.some((kind) => report.mayHide.includes(kind)) || (concernsKey && hasUnknownKeys(report))
+    ? 4
+    : 0;
 }

@@ -4,7 +4,7 @@ import { printable } from '../../../base/text/printable.ts';
 import { levelWords } from '../../levels.ts';
 import type { JudgedKey, JudgedResource } from '../judge/inventory.ts';
 import type { AwsReport } from '../judge/report.ts';
-import { notAwsNotes, outsidersText } from './words.ts';
+import { notAwsNotes, outsidersText, selectionNotes } from './words.ts';
 
 const columns = [
   'kind',
@@ -24,6 +24,7 @@ const columns = [
   'outsiders',
   'findings',
   'not known',
+  'step',
 ] as const;
 type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefined };
 
@@ -67,17 +68,19 @@ export function awsCsv(report: AwsReport): string {
       outsiders: outsidersText(each.access),
     };
   };
+  const steps = new Map(report.plan.moves.map(({ arn, step }) => [arn, step]));
   const listed = new Set([...report.resources, ...report.keys].map(({ arn }) => arn));
   const others = [...new Set([...findings.keys(), ...gaps.keys()])].flatMap((arn) =>
     arn && !listed.has(arn) ? arn : [],
   );
   const rows: CsvRow[] = [
-    ...notAwsNotes(report).map((kind) => ({ kind })),
+    ...[...notAwsNotes(report), ...selectionNotes(report)].map((kind) => ({ kind })),
     ...report.resources.map((each) => ({
       ...judged(each),
       kind: each.kind,
       covers: each.covers,
       keys: each.keys.join(' '),
+      step: steps.get(each.arn),
     })),
     ...report.keys.map((each) => ({
       ...judged(each),

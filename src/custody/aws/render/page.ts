@@ -4,9 +4,10 @@ import { type Html, html } from '../../escape.ts';
 import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
 import type { TwoLevels } from '../judge/arrangements.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
-import { type AwsRemedy, priceNote } from '../judge/remedies.ts';
+import { type AwsRemedy, dollars, priceNote } from '../judge/remedies.ts';
 import type { AwsReport } from '../judge/report.ts';
 import { type DatedFact, lawNote } from '../judge/sources.ts';
+import { changesTitle, changeText, costText, MOVES_TITLE } from './plan.ts';
 import { awsStyle } from './style.ts';
 import { compareWays } from './ways.ts';
 import {
@@ -21,12 +22,14 @@ import {
   outsidersText,
   QUESTION,
   scopeText,
+  selectionNotes,
   some,
   topFindings,
 } from './words.ts';
 
 /** Longer lists are left to the CSV. */
 const MOST_FINDINGS = 10;
+const MOST_CHANGES = 25;
 const MOST_ROWS = 500;
 const POSSIBLE = 'Technically possible';
 const STATED = "If AWS's statements hold";
@@ -38,6 +41,7 @@ export const awsPage = (report: AwsReport): string =>
 <title>${report.isDemo ? 'DEMO: ' : ''}Who can read your data on AWS?</title><style>${awsStyle}</style></head>
 <body><header><div><b>Lockholm</b><span>${scopeText(report)}</span></div></header><main>
 ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
+${selectionNotes(report).map((note) => html`<p><b>${note}</b></p>`)}
 <h1>${QUESTION}</h1>
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
 <p>This is what is technically possible. It does not say that AWS has done it, or would.</p>
@@ -45,10 +49,11 @@ ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 <p>All <a href="#ways">six ways to keep a key</a> let AWS in. Only encrypting before AWS sees the data keeps it out: see <a href="#remedies">what you can do</a>.</p></div>
 <div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
+${changesSection(report)}${movesSection(report)}
 ${comparison(report)}
 ${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
-${findingKinds.map((kind) => findingsOfKind(report, kind))}
+${[...new Set([...report.findings.map(({ kind }) => kind), ...findingKinds])].map((kind) => findingsOfKind(report, kind))}
 <h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
 <p class="soft">${priceNote} What AWS could read before a change stays read.</p>
 ${gapsSection(report)}
@@ -140,6 +145,36 @@ ${table(head, rows)}${others.length > 0 ? html`<p>Outside this table. ${others.j
 so even if it holds, the answer for data in S3 or RDS is "${levelWords('for-now')}" at best.
 For EBS volumes it is not known, because the types of instances are not examined.
 A bucket is judged by its default for new objects, and older ones may be worse. ${priceNote}</p>`;
+}
+
+function changesSection({ baseline }: AwsReport): Html | string {
+  if (baseline === undefined) return '';
+  const { changes } = baseline;
+  const more =
+    changes.length > MOST_CHANGES ? [`--json has the other ${changes.length - MOST_CHANGES}.`] : [];
+  return html`<h2>${changesTitle(baseline)}</h2>${bullets([...changes.slice(0, MOST_CHANGES).map(changeText), ...more])}`;
+}
+
+function movesSection({ plan, protections }: AwsReport): Html | string {
+  const { moves, monthlyUsdWithCloudHsm: withHsms } = plan;
+  if (moves.length === 0) return '';
+  const rows = moves
+    .slice(0, MOST_FINDINGS)
+    .map((move, index) => [
+      html`${index + 1}. ${move.name}<small>${move.kind}, ${move.account}, ${move.region}</small>`,
+      protections[move.from].name,
+      move.step,
+      chip(move.becomes),
+    ]);
+  const more =
+    moves.length > MOST_FINDINGS
+      ? ` The CSV has the steps of the other ${moves.length - MOST_FINDINGS}.`
+      : '';
+  return html`<h2 id="moves">${MOVES_TITLE}</h2>
+<p><b>${costText(plan)}</b> That counts one key in each Region of each account, without requests and copies.
+${withHsms ? `CloudHSM key stores would cost ${dollars(withHsms)} a month instead.` : ''} See <a href="#remedies">how to set it up, and its limits</a>.</p>
+<div class="list">${table(['Store', 'Today', 'Step', 'Can AWS read it then?'], rows)}</div>
+<p class="soft">Databases, buckets and file systems come first, each with the worst protection first. Sizes and contents are not read: name the data that matters with --only.${more}</p>`;
 }
 
 function findingsOfKind(report: AwsReport, kind: FindingKind): Html {

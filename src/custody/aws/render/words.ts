@@ -31,6 +31,17 @@ export function scopeText({ accounts, at, keys, resources }: AwsReport): string 
   return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
 }
 
+/** Returns the sentence that names the selection, if there is one. */
+export function selectionNotes({ selection, resources }: AwsReport): readonly string[] {
+  if (selection === undefined) return [];
+  const parts = (['only', 'except'] as const).flatMap((word) =>
+    selection[word].length > 0 ? `${word} ${selection[word].join(' or ')}` : [],
+  );
+  return [
+    `Selected ${resources.length.toLocaleString('en-US')} of ${count(selection.of, 'resource')}: ${parts.join(', ')}.`,
+  ];
+}
+
 export const answerWords = ({ level }: AwsReport): string =>
   level ? levelWords(level) : 'No data was found';
 

@@ -1,0 +1,107 @@
+/**
+ * Compares a report with an earlier one. The baseline excuses only what it certainly had: what it could not
+ * read counts as new, and what the report cannot read never counts as better.
+ */
+import type { Level } from '../../levels.ts';
+import { protections } from '../collect/keys.ts';
+import { protectionWords } from './arrangements.ts';
+import { type AwsFinding, type FindingKind, resourceName } from './findings.ts';
+import { hasUnknownKeys, type JudgedResource } from './inventory.ts';
+import type { AwsReport } from './report.ts';
+
+const changeKinds = ['worse', 'new', 'better', 'gone'] as const;
+
+export interface Change {
+  readonly change: (typeof changeKinds)[number];
+  readonly arn: string;
+  readonly text: string;
+  /** Set if a resource changed. It is the present level, or the last one if the resource is gone. */
+  readonly level?: Level;
+  /** Set if a finding changed. */
+  readonly finding?: FindingKind;
+}
+
+export interface Comparison {
+  /** The time of the baseline. */
+  readonly at: string;
+  /** What is worse comes first, then what is new, better, and gone. */
+  readonly changes: readonly Change[];
+}
+
+export const isRegression = ({ change }: Change): boolean => change === 'new' || change === 'worse';
+
+export function compareReports(before: AwsReport, now: AwsReport): Comparison {
+  const changes = [...compareFindings(before, now), ...compareResources(before, now)];
+  const rank = ({ change }: Change) => changeKinds.indexOf(change);
+  return { at: before.at, changes: changes.sort((a, b) => rank(a) - rank(b)) };
+}
+
+function compareResources(before: AwsReport, now: AwsReport): readonly Change[] {
+  const identify = ({ kind, arn }: JudgedResource) => `${kind} ${arn}`;
+  const earlier = new Map(before.resources.map((each) => [identify(each), each]));
+  const words = ({ protection }: JudgedResource) => protectionWords[protection].name;
+  const describe = (change: Change['change'], each: JudgedResource, was?: JudgedResource): Change => ({
+    change,
+    arn: each.arn,
+    text: `${resourceName(each)}: ${words(each)}${was ? ` (before: ${words(was)})` : ''}.`,
+    level: each.possible,
+  });
+  const isComplete = !hasUnknownKeys(now);
+  const changed = now.resources.flatMap((each) => {
+    const was = earlier.get(identify(each));
+    earlier.delete(identify(each));
+    if (was === undefined) return describe('new', each);
+    if (was.protection === each.protection) return [];
+    if (was.protection === 'unknown') return describe('new', each, was);
+    if (protections.indexOf(each.protection) < protections.indexOf(was.protection))
+      return describe('worse', each, was);
+    return isComplete && each.protection !== 'unknown' ? describe('better', each, was) : [];
+  });
+  const isExamined = ({ account, region }: JudgedResource) =>
+    now.accounts.some(({ id, regions }) => id === account && regions.includes(region));
+  const gone = isComplete ? [...earlier.values()].filter(isExamined) : [];
+  return [...changed, ...gone.map((each) => describe('gone', each))];
+}
+
+/** The signs of the cheap way come and go with CloudTrail's 90 days, while the key stays the same. */
+const identifyFinding = ({ kind, arn }: AwsFinding): string =>
+  `${kind === 'cheap-way' ? 'imported' : kind} ${arn}`;
+
+function compareFindings(before: AwsReport, now: AwsReport): readonly Change[] {
+  // A block on public access that cannot be read counts as off, so a gap can also add a finding.
+  const unsure = new Set(before.gaps.filter(({ topics }) => topics.includes('access')).map(({ arn }) => arn));
+  const isCertain = ({ kind, arn }: AwsFinding) =>
+    (kind !== 'public' && kind !== 'other-accounts') || !(unsure.has(arn) || unsure.has(undefined));
+  const earlier = new Map(before.findings.filter(isCertain).map((each) => [identifyFinding(each), each]));
+  const describe = (change: Change['change'], { arn, kind, text }: AwsFinding, detail = ''): Change => ({
+    change,
+    arn,
+    text: `${text} ${detail}`.trim(),
+    finding: kind,
+  });
+  const changed = now.findings.flatMap((each) => {
+    const was = earlier.get(identifyFinding(each));
+    if (was === undefined) return describe('new', each);
+    const detail = explainWorsening(was, each);
+    return detail ? describe('worse', each, detail) : [];
+  });
+  const present = new Set(now.findings.map(identifyFinding));
+  const isSameScope = before.accounts.every(({ id, regions }) =>
+    now.accounts.some((each) => each.id === id && regions.every((one) => each.regions.includes(one))),
+  );
+  const gone = [...earlier.values()].filter(
+    (each) => isSameScope && !present.has(identifyFinding(each)) && !now.mayHide.includes(each.kind),
+  );
+  return [...changed, ...gone.map((each) => describe('gone', each))];
+}
+
+/** Returns a sentence, or undefined if the finding is no worse. */
+function explainWorsening(was: AwsFinding, now: AwsFinding): string | undefined {
+  if (was.kind === 'imported' && now.kind === 'cheap-way') return 'These signs are new.';
+  const cause = now.causes.find((each) => !was.causes.includes(each));
+  if (cause) return `It is new that it ${cause}.`;
+  if (now.due && was.due && now.due < was.due) return `The day was ${was.due}.`;
+  const earlierData = new Set(was.data.map(({ arn }) => arn));
+  const added = now.data.find(({ arn }) => !earlierData.has(arn));
+  return added && `${added.name} is now under it.`;
+}

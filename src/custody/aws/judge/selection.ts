@@ -1,0 +1,161 @@
+/**
+ * Narrows a report to the data that the user selects with `--only` and `--except`.
+ *
+ * A selection must not hide what it cannot decide. So a resource whose tags cannot be read stays in the
+ * report, and so does every gap that is not about one thing that was left out.
+ *
+ * `--only` narrows the resources alone. Any key may protect older objects of a selected bucket, and any role
+ * may read them, so keys and roles stay unless `--except` names them. A key that a selected resource names
+ * always stays.
+ */
+import { EVERYTHING, type Gap } from '../collect/gaps.ts';
+import type { AccountSurvey } from '../collect/survey.ts';
+import { type RegionTags, tagIndex } from '../collect/tags.ts';
+import { type AwsInventory, hasUnknownKeys } from './inventory.ts';
+
+export type Selector = { readonly text: string } & (
+  | { readonly arn: string }
+  | { readonly kind: string }
+  | { readonly tag: string; readonly value: string }
+);
+
+/** It selects what matches any of `only`, or everything if there are none, and none of `except`. */
+export interface Selection {
+  readonly only: readonly Selector[];
+  readonly except: readonly Selector[];
+}
+
+/** A selector is malformed, or matches nothing. */
+export class SelectionError extends Error {
+  override readonly name = 'SelectionError';
+}
+
+const kindId = (kind: string): string => kind.toLowerCase().replaceAll(' ', '-');
+
+/** Parses `arn:PATTERN`, `kind:PATTERN`, `tag:KEY` or `tag:KEY=PATTERN`. Throws SelectionError. */
+export function parseSelector(text: string): Selector {
+  const [, type, rest = ''] = /^(arn|kind|tag):([^=].*)$/.exec(text) ?? [];
+  if (type === 'arn') return { text, arn: text };
+  if (type === 'kind') return { text, kind: kindId(rest) };
+  const [tag = '', ...value] = rest.split('=');
+  if (type === 'tag') return { text, tag, value: value.length > 0 ? value.join('=') : '*' };
+  throw new SelectionError(
+    `"${text}" is not a selector, such as 'arn:aws:s3:::payroll-*', kind:s3-bucket or tag:data=secret.`,
+  );
+}
+
+export const needsTags = ({ only, except }: Selection): boolean =>
+  [...only, ...except].some((selector) => 'tag' in selector);
+
+/** In a pattern, `*` stands for any text. */
+function matchesPattern(pattern: string, text: string): boolean {
+  const [first = '', ...middle] = pattern.split('*');
+  const last = middle.pop();
+  if (last === undefined) return text === first;
+  let position = first.length;
+  for (const part of middle) {
+    const found = text.indexOf(part, position);
+    if (found === -1) return false;
+    position = found + part.length;
+  }
+  return text.startsWith(first) && text.slice(position).endsWith(last);
+}
+
+interface Subject {
+  readonly kind: string;
+  readonly arn: string;
+  /** It is undefined where tags are not read: for roles, and for keys of accounts outside the report. */
+  readonly regionTags: RegionTags | undefined;
+}
+
+/** Returns undefined if the answer depends on tags that could not be read. */
+function matches(selector: Selector, { kind, arn, regionTags }: Subject): boolean | undefined {
+  if ('arn' in selector) return matchesPattern(selector.arn, arn);
+  if ('kind' in selector) return matchesPattern(selector.kind, kindId(kind));
+  const tags = regionTags?.tags.get(tagIndex(arn));
+  if (tags === undefined) return regionTags && !regionTags.error ? false : undefined;
+  return tags.some(({ Key, Value = '' }) => Key === selector.tag && matchesPattern(selector.value, Value));
+}
+
+export interface Selected {
+  readonly inventory: AwsInventory;
+  /** The ARNs of the resources, keys and roles that were left out. */
+  readonly leftOut: ReadonlySet<string>;
+}
+
+/**
+ * Applies a selection. Throws SelectionError if it, or one of its selectors, certainly matches nothing.
+ *
+ * A baseline excuses what it contains, so for it the rules are reversed: what is in doubt is left out, and it
+ * may be empty.
+ */
+export function select(
+  whole: AwsInventory,
+  surveys: readonly AccountSurvey[],
+  { only, except }: Selection,
+  purpose: 'report' | 'baseline',
+): Selected {
+  const keepsDoubtful = purpose === 'report';
+  const allTags = surveys.flatMap(({ tags }) => tags);
+  const tagsByPlace = new Map(allTags.map((each) => [`${each.account} ${each.region}`, each]));
+  const subject = (kind: string, each: { arn: string; account: string; region?: string }): Subject => ({
+    kind,
+    arn: each.arn,
+    regionTags: tagsByPlace.get(`${each.account} ${each.region}`),
+  });
+  const isExcepted = (each: Subject) => except.some((one) => matches(one, each) ?? !keepsDoubtful);
+  const isSelected = (each: Subject) =>
+    (only.length === 0 || only.some((one) => matches(one, each) ?? keepsDoubtful)) && !isExcepted(each);
+
+  const data = whole.resources.map((each) => subject(each.kind, each));
+  const allKeys = whole.keys.map((each) => subject('KMS key', each));
+  const roles = surveys.flatMap((survey) => survey.roles).map((each) => subject('IAM role', each));
+  const resources = whole.resources.filter((each) => isSelected(subject(each.kind, each)));
+  const selected = new Set(resources.map(({ arn }) => arn));
+  const leftOut = new Set(data.flatMap(({ arn }) => (selected.has(arn) ? [] : arn)));
+  const remainingGaps = () => whole.gaps.filter(({ arn }) => arn === undefined || !leftOut.has(arn));
+
+  const named = new Set(resources.flatMap(({ keys }) => keys));
+  for (const { arn, replicas } of whole.keys) if (named.has(arn)) for (const one of replicas) named.add(one);
+  // If the key of some selected data is not known, it may be any of them.
+  const keepsAllKeys = keepsDoubtful && hasUnknownKeys({ ...whole, resources, gaps: remainingGaps() });
+  const spareKeys = keepsAllKeys ? [] : allKeys.filter(({ arn }) => !named.has(arn));
+  for (const { arn } of [...spareKeys, ...roles.filter(({ arn }) => arn)].filter(isExcepted))
+    leftOut.add(arn);
+  const keys = whole.keys.filter(({ arn }) => !leftOut.has(arn));
+  const gaps = remainingGaps();
+  if (purpose === 'baseline') return { inventory: { keys, resources, gaps }, leftOut };
+
+  const unread = needsTags({ only, except }) ? allTags.filter(({ error }) => error) : [];
+  const unmatched = [
+    ...only.filter((one) => !data.some((each) => matches(one, each))),
+    ...except.filter((one) => ![data, allKeys, roles].some((all) => all.some((each) => matches(one, each)))),
+  ];
+  const problems = unmatched.map((selector) => ({
+    text: explainUnmatched(selector, data),
+    mayBeHidden: 'tag' in selector && unread.length > 0,
+  }));
+  if (problems.length === 0 && resources.length === 0)
+    problems.push({ text: 'The selection leaves no resource', mayBeHidden: false });
+  const mayMissSome = gaps.some(({ arn, topics }) => !arn && topics.includes('data'));
+  const certain = problems.find(({ mayBeHidden }) => !mayBeHidden && !mayMissSome);
+  if (certain) throw new SelectionError(`${certain.text}.`);
+  // Without these gaps, a refused call would turn the error of a mistyped selector into a pass.
+  const place = { account: surveys[0]?.id ?? '', region: 'all Regions' };
+  const undecided = problems.map(({ text }): Gap => ({ ...place, topics: EVERYTHING, reason: text }));
+  return { inventory: { keys, resources, gaps: [...unread.map(tagGap), ...gaps, ...undecided] }, leftOut };
+}
+
+function explainUnmatched(selector: Selector, data: readonly Subject[]): string {
+  const kinds = 'kind' in selector ? [...new Set(data.map(({ kind }) => kindId(kind)))].sort() : [];
+  const hint = kinds.length > 0 ? `. The kinds found are ${kinds.join(', ')}` : '';
+  return `${selector.text} matches no resource that was found${hint}`;
+}
+
+/** It spoils no check, because the resources that it concerns are all judged. */
+const tagGap = ({ account, region, error }: RegionTags): Gap => ({
+  topics: ['names'],
+  account,
+  region,
+  reason: `tag:GetResources failed with ${error}, so resources count as selected whatever their tags`,
+});
