@@ -88,6 +88,32 @@ test('snapshots under a deleted key are lost data, and no gap', async () => {
   await refuseEachCall(saved);
 });
 
+test('a bucket whose default key is deleted may have older objects, so it does not pass as lost', async () => {
+  const byDefault = { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: keyArn('gone') };
+  const { report } = await examine(({ call, input }) => {
+    if (call === 's3:ListBuckets') return { Buckets: [{ Name: 'b', BucketRegion: REGION }] };
+    if (call === 's3:GetBucketEncryption')
+      return {
+        ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: byDefault }] },
+      };
+    return input.KeyId === keyArn('gone') && refuse('NotFoundException');
+  });
+  assert.deepEqual(failing(report), { 'for-ever': 4, 'key-at-risk': 3 });
+});
+
+test('data under a deleted multi-Region key is not lost while a replica remains', async () => {
+  const gone = keyArn('mrk-1');
+  const replica = gone.replace(REGION, FAR);
+  const { report } = await examine((request) => {
+    const { call, region, input } = request;
+    if (call === 'kms:ListKeys' && region === FAR) return { Keys: [{ KeyArn: replica }] };
+    if (call === 'kms:DescribeKey' && input.KeyId === replica) return metadata('AWS_KMS');
+    return withKey(gone, () => refuse('NotFoundException'))(request);
+  });
+  assert.deepEqual(failing(report), { 'for-ever': 3, 'key-at-risk': 3 });
+  assert.equal(report.findings[0]?.text, `Key mrk-1 is deleted, but its replica in ${FAR} can restore it.`);
+});
+
 test('only the account of a key can say that it is deleted', async () => {
   const answer = withKey(FOREIGN_KEY, () => refuse('NotFoundException'));
   assert.equal(failing((await examine(answer)).report)['key-at-risk'], 4);

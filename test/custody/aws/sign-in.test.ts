@@ -51,6 +51,8 @@ writeFileSync(
   join(home, 'config'),
   `[profile keys]\naws_access_key_id = PROFILE\naws_secret_access_key = s\nca_bundle = ${bundle}
 [profile mfa]\nrole_arn = ${role}\nsource_profile = keys\nmfa_serial = device
+[profile container]\nrole_arn = ${role}\ncredential_source = EcsContainer
+[profile onward]\nrole_arn = ${role}\nsource_profile = container\nmfa_serial = device
 [profile web]\nrole_arn = ${role}\nweb_identity_token_file = ${bundle}
 [profile sso]\nsso_start_url = start\nsso_region = ${REGION}\nsso_account_id = ${OWN}\nsso_role_name = audit\n`,
 );
@@ -94,6 +96,9 @@ test('every source of credentials uses the proxy and the CA bundle', async () =>
   );
   const container = { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'https://aws.test/container' };
   assert.equal(await signIn({ ...trusting, ...container }), 'CONTAINER');
+  for (const profile of ['container', 'onward'])
+    assert.equal(await signIn({ ...trusting, ...container }, profile), 'ROLE');
+  await assert.rejects(signIn({ ...trusting, ...container }, 'onward', async () => 'wrong'));
   await assert.rejects(signIn({ ...trusting, ...container, AWS_PROFILE: 'misspelt' }), /no profile misspelt/);
 });
 

@@ -7,7 +7,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { clients, commands } from './commands.ts';
-import { type AskCode, type AwsProfile, openProfile } from './profile.ts';
+import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } from './profile.ts';
 import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
 export interface SignIn {
@@ -95,23 +95,8 @@ function findCredentials(profile: AwsProfile, role: string | undefined): Credent
   const { region, credentials } = profile;
   if (role === undefined) return credentials;
   const sts = new STSClient({ ...settings(profile), region, credentials });
-  const assume = async () => {
-    const { Credentials: session } = await sts.send(
-      new AssumeRoleCommand({ RoleArn: role, RoleSessionName: 'lockholm-custody' }),
-    );
-    const {
-      AccessKeyId = '',
-      SecretAccessKey = '',
-      SessionToken = '',
-      Expiration = new Date(),
-    } = session ?? {};
-    return {
-      accessKeyId: AccessKeyId,
-      secretAccessKey: SecretAccessKey,
-      sessionToken: SessionToken,
-      expiration: Expiration,
-    };
-  };
+  const assume = async () =>
+    sessionOf(await sts.send(new AssumeRoleCommand({ RoleArn: role, RoleSessionName: SESSION_NAME })));
   // Each client asks for credentials, and all share one session.
   const queue = new TaskQueue();
   let current: Awaited<ReturnType<typeof assume>> | undefined;

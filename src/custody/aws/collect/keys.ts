@@ -92,6 +92,8 @@ export function qualifyKey(name: string, resource: { arn: string; account: strin
 
 export const keyIdOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
 
+export const isMultiRegion = (arn: string): boolean => keyIdOf(arn).startsWith('mrk-');
+
 /** Describes keys by their ARN only, because DescribeKey on an unused alias of AWS would create a key. */
 export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
   const { Keys = [] } = (await scope.call(PROBE.call, PROBE.input)) ?? {};
@@ -109,7 +111,8 @@ export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
 export async function examineKey(scope: Scope, arn: string, aliases: readonly string[]): Promise<AwsKey> {
   const place = { arn, account: scope.account.id, region: scope.region, aliases };
   if ((await scope.tryCall('kms:DescribeKey', { KeyId: arn })).error === 'NotFoundException') {
-    const risk = { what: 'does not exist any more, so the data under it is lost', on: undefined };
+    const unless = isMultiRegion(arn) ? ', unless a Region that was not examined has a replica' : '';
+    const risk = { what: `does not exist any more, so the data under it is lost${unless}`, on: undefined };
     return { ...place, ...undescribed, risk, isDeleted: true };
   }
   const { KeyMetadata: key = {} } = (await scope.call('kms:DescribeKey', { KeyId: arn })) ?? {};

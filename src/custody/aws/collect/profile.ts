@@ -7,6 +7,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
+import { AssumeRoleCommand, type AssumeRoleResponse, STSClient } from '@aws-sdk/client-sts';
 import { fromEnv } from '@aws-sdk/credential-provider-env';
 import { fromHttp } from '@aws-sdk/credential-provider-http';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
@@ -32,6 +33,11 @@ export interface AwsProfile {
   clientSettings(): { readonly profile: string; readonly requestHandler: NodeHttpHandler };
 }
 
+type Settings = Readonly<Record<string, string | undefined>>;
+
+/** The name under which an assumed role appears in CloudTrail. */
+export const SESSION_NAME = 'lockholm-custody';
+
 const RENEW_BEFORE_MS = 300_000;
 
 /**
@@ -45,7 +51,8 @@ export async function openProfile(
 ): Promise<AwsProfile> {
   const { env } = process;
   const profile = named ?? (env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE || 'default');
-  const settings = (await parseKnownFiles({}))[profile];
+  const profiles = await parseKnownFiles({});
+  const settings = profiles[profile];
   if (settings === undefined && profile !== 'default')
     throw new CredentialsProviderError(
       named === undefined ? `There is no profile ${profile}.` : 'Could not load credentials',
@@ -69,8 +76,13 @@ export async function openProfile(
   // SSO reads only `clientConfig`, where a Region would replace its own. Web identity reads only the other.
   const clientConfig = clientSettings();
   const clients = { clientConfig, parentClientConfig: { ...clientConfig, region: home } };
-  const ofProfile = fromIni({ ...clients, profile, mfaCodeProvider: askCode });
   const ofMachine = () => fromMachine(clientConfig.requestHandler);
+  // The SDK would ask the container itself, without the proxy and the certificate authorities.
+  const steps = sourceFirst(profiles, profile);
+  const ofProfile =
+    steps[0]?.credential_source === 'EcsContainer' && remoteContainer()
+      ? async () => assumeInTurn(await ofMachine(), steps, clients.parentClientConfig, askCode)
+      : fromIni({ ...clients, profile, mfaCodeProvider: askCode });
   const sources =
     named === undefined ? [fromEnv(), ofProfile, fromTokenFile(clients), ofMachine] : [ofProfile, ofMachine];
   // If the profile's own source fails, the machine's role must not replace it: that may be another account.
@@ -85,6 +97,49 @@ export async function openProfile(
   return { region: home, credentials: () => credentials(), clientSettings };
 }
 
+/** Follows `source_profile`, and returns the profiles from the last source to the named one. */
+function sourceFirst(profiles: Readonly<Record<string, Settings>>, name: string): readonly Settings[] {
+  const found: Settings[] = [];
+  let next = profiles[name];
+  while (next && !found.includes(next)) {
+    found.unshift(next);
+    next = next.role_arn && next.source_profile ? profiles[next.source_profile] : undefined;
+  }
+  return found;
+}
+
+/** Assumes the role of each profile with the session of the one before it. */
+async function assumeInTurn(
+  first: Session,
+  steps: readonly Settings[],
+  client: ReturnType<AwsProfile['clientSettings']> & { readonly region: string },
+  askCode: AskCode,
+): Promise<Session> {
+  let credentials = first;
+  for (const step of steps.filter(({ role_arn }) => role_arn)) {
+    const command = new AssumeRoleCommand({
+      RoleArn: step.role_arn,
+      RoleSessionName: step.role_session_name ?? SESSION_NAME,
+      ExternalId: step.external_id,
+      DurationSeconds: step.duration_seconds ? Number(step.duration_seconds) : undefined,
+      SerialNumber: step.mfa_serial,
+      TokenCode: step.mfa_serial && (await askCode(step.mfa_serial)),
+    });
+    credentials = sessionOf(await new STSClient({ ...client, credentials }).send(command));
+  }
+  return credentials;
+}
+
+/** Returns the credentials in a response of AssumeRole. */
+export function sessionOf({ Credentials }: AssumeRoleResponse): Session & { readonly expiration: Date } {
+  return {
+    accessKeyId: Credentials?.AccessKeyId ?? '',
+    secretAccessKey: Credentials?.SecretAccessKey ?? '',
+    sessionToken: Credentials?.SessionToken ?? '',
+    expiration: Credentials?.Expiration ?? new Date(),
+  };
+}
+
 const readBundle = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
     throw new Error(`The CA bundle ${path} cannot be read (${code}): check AWS_CA_BUNDLE and ca_bundle.`);
@@ -95,13 +150,20 @@ const readBundle = (path: string): Promise<string> =>
  * asked directly, because a proxy would see the credentials.
  */
 async function fromMachine(handler: NodeHttpHandler): Promise<Session> {
-  const { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path, AWS_CONTAINER_CREDENTIALS_FULL_URI: url } =
-    process.env;
-  if (!path && url?.startsWith('https:')) return fromRemoteContainer(new URL(url), handler);
-  if (path || url) return fromHttp()();
+  const remote = remoteContainer();
+  if (remote) return fromRemoteContainer(remote, handler);
+  if (process.env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI || process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI)
+    return fromHttp()();
   const notFound = new CredentialsProviderError('Could not load credentials');
   if (process.env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === 'true') throw notFound;
   return fromInstanceMetadata()().catch(() => Promise.reject(notFound));
+}
+
+/** Returns the endpoint of the container's credentials, if it uses TLS. */
+function remoteContainer(): URL | undefined {
+  const { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path, AWS_CONTAINER_CREDENTIALS_FULL_URI: url } =
+    process.env;
+  return !path && url?.startsWith('https:') ? new URL(url) : undefined;
 }
 
 /** The SDK's provider for containers accepts neither a proxy nor certificate authorities. */

@@ -5,6 +5,7 @@ import { type Gap, joinGaps } from '../collect/gaps.ts';
 import {
   type AwsKey,
   isAliasOfAws,
+  isMultiRegion,
   keyIdOf,
   type Protection,
   protections,
@@ -24,7 +25,7 @@ export interface JudgedResource extends Omit<FoundResource, 'settings' | 'noOper
   readonly protection: Protection;
   /** The ARNs of its keys, or their names if they were not found. */
   readonly keys: readonly string[];
-  /** Set if all its keys are deleted. */
+  /** Set if all its keys are deleted, and its setting covers all its data. */
   readonly isLost?: true;
 }
 
@@ -44,7 +45,7 @@ interface Resolved {
 export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   // A key that its own account listed comes last, and so replaces the same key without its aliases.
   const described = [...surveys.flatMap((each) => each.namedKeys), ...surveys.flatMap((each) => each.keys)];
-  const keys = [...new Map(described.map((key) => [key.arn, key])).values()];
+  const keys = withReplicas([...new Map(described.map((key) => [key.arn, key])).values()]);
   const byName = new Map(keys.flatMap((key) => namesOf(key).map((name) => [name, key])));
   const gaps = surveys.flatMap((survey) => survey.gaps);
   const addGap = ({ account, region, arn }: AwsKey | FoundResource, topic: Topic, reason: string) =>
@@ -72,11 +73,13 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       // A key that is not known may be worse than the worst that is known.
       const isDoubtful =
         levels.ifStatementsHold === 'no' && found.some((one) => one.protection === 'unknown');
+      // A bucket whose default key is deleted may still have older objects under other keys.
+      const isLost = !rest.covers && found.length > 0 && found.every(({ isDeleted }) => isDeleted);
       return {
         ...rest,
         protection,
         keys: named,
-        ...(found.length > 0 && found.every(({ isDeleted }) => isDeleted) && { isLost: true }),
+        ...(isLost && { isLost: true }),
         ...levels,
         ...(isDoubtful && { ifStatementsHold: 'not-known' }),
       };
@@ -100,6 +103,24 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
     resources: resources.sort(worstFirst),
     gaps: [...distinct].sort(([a], [b]) => compareText(a, b)).map(([, gap]) => gap),
   };
+}
+
+/**
+ * A deleted multi-Region key can be replicated again from any key with the same id. While one remains, the
+ * data is not lost, and AWS still has its key material.
+ */
+function withReplicas(keys: readonly AwsKey[]): readonly AwsKey[] {
+  const idOf = ({ account, arn }: AwsKey) => `${account} ${keyIdOf(arn)}`;
+  const remaining = new Map(
+    keys.filter(({ arn, isDeleted }) => !isDeleted && isMultiRegion(arn)).map((key) => [idOf(key), key]),
+  );
+  return keys.map((key) => {
+    const { isDeleted, ...rest } = key;
+    const replica = isDeleted && remaining.get(idOf(key));
+    if (!replica) return key;
+    const what = `is deleted, but its replica in ${replica.region} can restore it`;
+    return { ...rest, protection: replica.protection, risk: { what, on: undefined } };
+  });
 }
 
 const namesOf = ({ arn, aliases }: AwsKey): readonly string[] => [
