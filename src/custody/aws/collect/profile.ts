@@ -33,7 +33,7 @@ export interface AwsProfile {
   clientSettings(): { readonly profile: string; readonly requestHandler: NodeHttpHandler };
 }
 
-type Settings = Readonly<Record<string, string | undefined>>;
+type ProfileSettings = Readonly<Record<string, string | undefined>>;
 
 /** The name under which an assumed role appears in CloudTrail. */
 export const SESSION_NAME = 'lockholm-custody';
@@ -98,8 +98,8 @@ export async function openProfile(
 }
 
 /** Follows `source_profile`, and returns the profiles from the last source to the named one. */
-function sourceFirst(profiles: Readonly<Record<string, Settings>>, name: string): readonly Settings[] {
-  const found: Settings[] = [];
+function sourceFirst(profiles: Readonly<Record<string, ProfileSettings>>, name: string): readonly ProfileSettings[] {
+  const found: ProfileSettings[] = [];
   let next = profiles[name];
   while (next && !found.includes(next)) {
     found.unshift(next);
@@ -111,7 +111,7 @@ function sourceFirst(profiles: Readonly<Record<string, Settings>>, name: string)
 /** Assumes the role of each profile with the session of the one before it. */
 async function assumeInTurn(
   first: Session,
-  steps: readonly Settings[],
+  steps: readonly ProfileSettings[],
   client: ReturnType<AwsProfile['clientSettings']> & { readonly region: string },
   askCode: AskCode,
 ): Promise<Session> {
