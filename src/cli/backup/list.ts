@@ -22,6 +22,7 @@ export function registerList(backup: Command): void {
         each.Path,
       ]),
     );
+    printIncomplete(listed.Backups);
     for (const { BackupId, Created } of listed.Backups.filter(isPlaceholder))
       print(
         `\nThis server was restored to ${Created}, and has no record of the old server's later backups.\n` +
@@ -30,11 +31,18 @@ export function registerList(backup: Command): void {
   });
 }
 
+/** Prints which points of repositories lack content, and whose. */
+export function printIncomplete(backups: readonly BackupDescription[]): void {
+  for (const { Path, Losses } of backups.filter(({ Kind }) => Kind === 'repository'))
+    for (const loss of Losses) print(`The backup in ${Path} is incomplete: ${loss}.`);
+}
+
 const isPlaceholder = ({ Kind, Status }: BackupDescription): boolean =>
   Kind === 'unknown' && Status === 'Complete';
 
-function statusOf({ Status, Failure, FilesCopied, Losses }: BackupDescription): string {
+function statusOf({ Kind, Status, Failure, FilesCopied, Losses }: BackupDescription): string {
   if (Failure !== undefined) return `Failed: ${Failure}`;
+  if (Kind === 'repository' && Losses.length > 0) return 'Has incomplete points';
   if (Status === 'Complete' && Losses.length > 0) return 'Complete, with losses';
   return FilesCopied === undefined ? Status : `${Status}, ${FilesCopied} files copied`;
 }

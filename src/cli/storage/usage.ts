@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { StorageUsage } from '../../server/operator/accounts/get-storage-usage.ts';
+import { printIncomplete } from '../backup/list.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -14,8 +15,9 @@ export function registerUsage(storage: Command): void {
   addServerOptions(command).action(async (AccountId, { data, json, recount }) => {
     if (recount) await callOperator(data, 'RecountStorage', {});
     const found = await callOperator(data, 'GetStorageUsage', { AccountId });
-    if (json) printJson(found);
-    else show(found);
+    if (json) return printJson(found);
+    show(found);
+    printIncomplete((await callOperator(data, 'ListBackups', {})).Backups);
   });
 }
 

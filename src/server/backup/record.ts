@@ -53,6 +53,8 @@ export interface BackupRecord {
   readonly writer?: Readonly<Record<'node' | 'host', string>>;
   /** What a complete lone snapshot lacks. */
   readonly losses?: readonly string[];
+  /** The time in which a repository has points that lack content because it was full. */
+  readonly incomplete?: Readonly<{ from: number; to: number }>;
 }
 
 export interface BackupFacts {
@@ -120,8 +122,18 @@ export function withPoint(
   return { ...record, holds: { domainKeys, hsmImages, ...remote } };
 }
 
+/** Returns the record of a repository whose points between two times may lack content. */
+export function withIncompletePoints(record: BackupRecord, from: number, to: number): BackupRecord {
+  const known = record.incomplete ?? { from, to };
+  return { ...record, incomplete: { from: Math.min(from, known.from), to: Math.max(to, known.to) } };
+}
+
 /** Returns the record of a repository that was pruned up to a snapshot. */
-export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRecord {
+export function withoutPointsBefore({ incomplete, ...rest }: BackupRecord, kept: Point): BackupRecord {
+  const record: BackupRecord =
+    incomplete && incomplete.to > kept.time
+      ? withIncompletePoints(rest, Math.max(incomplete.from, kept.time), incomplete.to)
+      : rest;
   if (record.provider !== undefined) return { ...record, firstPoint: kept.number };
   const domainKeys = (record.holds?.domainKeys ?? []).filter((id) => id >= Math.min(...kept.domainKeys));
   // If a cluster could not be backed up, its image is older than the snapshot. It may still contain keys that

@@ -4,10 +4,12 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { getBackup } from '../../../src/server/backup/record.ts';
 import { bucketRepository, initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
+import { planRestore } from '../../../src/server/backup/restore/plan.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { freeFullRepository, openSession } from '../../../src/server/backup/write/session.ts';
 import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
@@ -23,8 +25,17 @@ async function setUp(t: TestContext) {
     client,
     new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') }),
   );
-  const access = guardRemovals({ ...bucket, copy: (name, from) => writeCopy(bucket, name, from, ignore) });
-  const { source, parts, commits } = memoryServer();
+  const hooks = { beforeRemoval(_name: string): void {} };
+  const remove = async (name: string) => {
+    hooks.beforeRemoval(name);
+    await bucket.remove(name);
+  };
+  const access = guardRemovals({
+    ...bucket,
+    remove,
+    copy: (name, from) => writeCopy(bucket, name, from, ignore),
+  });
+  const { source, parts, commits, state } = memoryServer();
   const { tableNamed } = source;
   source.tableNamed = (name) => ({ ...tableNamed(name), charges: { of: () => ({ bucket: 'dumps' }) } });
   source.data = await temporaryFolder(t);
@@ -46,6 +57,12 @@ async function setUp(t: TestContext) {
     writer,
     objects,
     dump,
+    save,
+    state,
+    hooks,
+    faults,
+    maintain: () => maintain(save, false),
+    record: async () => (await getBackup(source.rows, 'repo'))?.value,
     prune: (allowsIncomplete: boolean) => maintain(save, true, allowsIncomplete),
     copies: () => [...objects.keys()].filter((key) => key.startsWith('files/')).length,
     refuse(prefix: string) {
@@ -75,3 +92,45 @@ test('overwritten objects are removed from a bucket that refuses all writes', as
   await freeFullRepository(parts, access, true, false);
   assert.equal(copies(), 1);
 });
+
+test('points that lack content stay recorded after a catch-up, until they are pruned', async (t) => {
+  const { writer, dump, refuse, faults, state, maintain, prune, record } = await setUp(t);
+  refuse('files/');
+  state.time = 1000;
+  await dump();
+  faults.before = () => undefined;
+  // The pause after the refusal ends.
+  const later = performance.now() + 60_000;
+  t.mock.method(performance, 'now', () => later);
+  state.time = 60_000;
+  await maintain();
+  assert.equal(writer.shortfall.current, undefined);
+  assert.deepEqual((await record())?.incomplete, { from: 1000, to: 60_000 });
+  await prune(false);
+  assert.equal((await record())?.incomplete, undefined);
+});
+
+for (const refusal of ['no writes', 'writes until a file is removed', 'all writes'])
+  test(`a kill at any removal leaves the newest point whole, if the bucket refuses ${refusal}`, async (t) => {
+    for (let step = 0, isKilled = true; isKilled; step++) {
+      const { bucket, parts, access, writer, save, dump, refuse, faults, hooks, copies } = await setUp(t);
+      await save(true);
+      await dump();
+      if (refusal !== 'no writes') refuse('');
+      let removals = 0;
+      isKilled = false;
+      hooks.beforeRemoval = (name) => {
+        if (name.startsWith('partial/')) return;
+        isKilled ||= removals++ === step;
+        if (isKilled) throw new Error('killed');
+        if (refusal !== 'all writes') faults.before = () => undefined;
+      };
+      await freeFullRepository(parts, access, true, false).catch((error) => assert.ok(isKilled, error));
+      faults.before = () => undefined;
+      assert.equal((await planRestore(bucket)).target.name, writer.head?.name);
+      assert.ok(isKilled ? copies() >= 1 : copies() === 1);
+      // Without any write, nothing can record that the missing files were pruned.
+      if (refusal !== 'all writes')
+        assert.deepEqual((await verifyRepository(bucket)).damage, [], `step ${step}`);
+    }
+  });

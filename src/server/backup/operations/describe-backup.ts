@@ -11,6 +11,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { type BackupRecord, getBackup } from '../record.ts';
+import { shortfallText } from '../repository/point.ts';
 import type { BackupParts } from '../status.ts';
 
 export type BackupDescription = ValueOf<typeof backupShape>;
@@ -40,7 +41,7 @@ export const backupShape = structure(
 export const backupId = { type: 'string', pattern: '[0-9A-Za-z-]{1,64}' } as const;
 
 /** Returns the record of a backup, with its progress if it is running. */
-export const describeBackup = ({ lone, rows }: BackupParts) =>
+export const describeBackup = (parts: BackupParts) =>
   operatorOperation({
     name: 'DescribeBackup',
     input: structure({ BackupId: backupId }),
@@ -48,8 +49,8 @@ export const describeBackup = ({ lone, rows }: BackupParts) =>
     readOnly: true,
     audit: ['BackupId'],
     async run({ BackupId }) {
-      const stored = await requireBackup(rows, BackupId);
-      return shownBackup(stored.value, lone.progress(BackupId));
+      const stored = await requireBackup(parts.rows, BackupId);
+      return currentBackup(stored.value, parts);
     },
   });
 
@@ -58,6 +59,19 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
   const stored = await getBackup(rows, id);
   if (stored !== undefined) return stored;
   throw new ServiceError('NotFoundException', `There is no backup ${id}. To see all: lockholm backup list`);
+}
+
+/** Like `shownBackup`, with a lone snapshot's progress, or a repository's incomplete points. */
+export function currentBackup(record: BackupRecord, { lone, continuous }: BackupParts): BackupDescription {
+  const shown = shownBackup(record, lone.progress(record.id));
+  const { id, shortfall } = continuous?.state ?? {};
+  const losses = [...shown.Losses];
+  if (record.incomplete && record.status !== 'Deleted') {
+    const { from, to } = record.incomplete;
+    losses.push(`some points from ${isoTime(from)} to ${isoTime(to)} lack content, because it was full`);
+  }
+  if (shortfall && id === record.id) losses.push(`its newest points lack ${shortfallText(shortfall)}`);
+  return { ...shown, Losses: losses };
 }
 
 /** Converts a backup record to its form in a response. */

@@ -2,10 +2,10 @@ import { listOf, structure } from '../../../base/aws/operator-shapes.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listBackups as allBackups } from '../record.ts';
 import type { BackupParts } from '../status.ts';
-import { backupShape, shownBackup } from './describe-backup.ts';
+import { backupShape, currentBackup } from './describe-backup.ts';
 
 /** Lists every backup that was started, oldest first. It does not check whether the files still exist. */
-export const listBackups = ({ lone, rows }: BackupParts) =>
+export const listBackups = (parts: BackupParts) =>
   operatorOperation({
     name: 'ListBackups',
     input: structure({}),
@@ -13,7 +13,7 @@ export const listBackups = ({ lone, rows }: BackupParts) =>
     readOnly: true,
     audit: [],
     async run() {
-      const all = await allBackups(rows);
-      return { Backups: all.map(({ id, value }) => shownBackup(value, lone.progress(id))) };
+      const all = await allBackups(parts.rows);
+      return { Backups: all.map(({ value }) => currentBackup(value, parts)) };
     },
   });

@@ -46,9 +46,9 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   removeEndsBefore(number: number): Promise<void>;
   /**
    * Removes earlier points. The start marker of `kept` MUST be written first, so that readers ignore them
-   * already, unless the repository refuses it.
+   * already, unless the repository refuses it. `afterEach` runs after each removal.
    */
-  removePointsBefore(kept: Point): Promise<void>;
+  removePointsBefore(kept: Point, afterEach?: () => Promise<void>): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
   /**
@@ -146,7 +146,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
     async removeEndsBefore(number) {
       for (const name of await listNumbered(access, 'end')) if (name < endName(number)) await remove(name);
     },
-    async removePointsBefore({ number, id, clusters }) {
+    async removePointsBefore({ number, id, clusters }, afterEach) {
       const kept = [pointName(number), startName(number), ...clusters.map(({ copy }) => copy)];
       // Files with the same number but another id come from failed attempts before the snapshot.
       const isKept = (name: string) =>
@@ -154,7 +154,7 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       // The newest go first, so that the remaining points can be restored even without the start marker.
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'thinned', 'start'])
         for (const name of (await listNumbered(access, folder)).toReversed())
-          if (!isKept(name)) await remove(name);
+          if (!isKept(name)) await remove(name).then(afterEach);
     },
     async removeCopies(names, checks) {
       // Check before listing anything, because the names could belong to a successor's new copies.

@@ -17,8 +17,10 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
+import type { Shortfall } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
+import { withSkipped } from '../write/shortfall.ts';
 import type { BackupSource } from '../write/source.ts';
 import {
   blockCopy,
@@ -66,6 +68,8 @@ export class VolumeChanges {
    * `byVolume` has its value at each volume's last such change.
    */
   readonly #revisions = { count: 0, byVolume: new Map<string, number>() };
+  /** The changes that found no space, by volume. Each round tries them again. */
+  readonly #skipped = new Map<string, Readonly<{ account: string; since: number; bytes: number }>>();
   #isFirstRound = true;
   #blocks = 0;
 
@@ -76,6 +80,13 @@ export class VolumeChanges {
   /** The volumes with the oldest content in the repository, oldest first. */
   get oldest(): readonly VolumeAge[] {
     return [...this.#asOf].sort(([, a], [, b]) => a - b).slice(0, MAX_REPORTED);
+  }
+
+  /** Adds the changes of volumes that found no space to the shortfall of the points. */
+  addSkippedTo(shortfall: Shortfall | undefined): Shortfall | undefined {
+    return this.#skipped
+      .values()
+      .reduce((sum, { account, since, bytes }) => withSkipped(sum, since, { [account]: bytes }), shortfall);
   }
 
   /** The number of volumes that are being captured, and of the blocks that were copied for them so far. */
@@ -158,6 +169,7 @@ export class VolumeChanges {
         const base = await this.#runExclusively(volume, async () =>
           this.#refresh(volume, await capturesOf(volume), writePoint),
         );
+        this.#skipped.delete(volume.id);
         if (base && this.#saved.has(base.id)) this.#asOf.set(volume.id, began);
         else if (base) unsavedBases.push(base);
       } catch (error) {
@@ -202,7 +214,7 @@ export class VolumeChanges {
     const replaced = own.filter(isDifferential);
     let kept = new Set<string>();
     await captures.takeDifferential(volume, { own, base }, async (capture, manifest) => {
-      kept = await this.#copy(capture, manifest, last === base ? undefined : last);
+      kept = await this.#copy(volume, capture, manifest, last === base ? undefined : last);
     });
     this.#revisions.byVolume.set(volume.id, ++this.#revisions.count);
     await writePoint();
@@ -220,10 +232,16 @@ export class VolumeChanges {
   }
 
   /** Copies a differential capture to the repository, and returns the names of the copies of its blocks. */
-  async #copy(capture: DifferentialCapture, manifest: Manifest, earlier: Capture | undefined) {
+  async #copy(
+    { id, account }: Disk,
+    capture: DifferentialCapture,
+    manifest: Manifest,
+    earlier: Capture | undefined,
+  ) {
     const { repository, source, reserve } = this.#parts;
     const present = (earlier && (await Manifest.readFromRepository(repository, earlier)))?.blocks();
     const blocks = manifest.blocks();
+    let missing = [...blocks.keys()].filter((sha256) => !present?.has(sha256)).length;
     await inParallel(BLOCKS_AT_ONCE, blocks, async ([sha256, index]) => {
       if (present?.has(sha256)) return;
       const block = await source.captures.readBlock(capture, [index, sha256]);
@@ -232,13 +250,17 @@ export class VolumeChanges {
         if (!isRefusedWrite(error)) throw error;
         reserve.pause();
       });
-      if (isCopied === undefined)
+      if (isCopied === undefined) {
+        const since = this.#skipped.get(id)?.since ?? source.clock.now();
+        this.#skipped.set(id, { account, since, bytes: missing * BLOCK_SIZE });
         throw new BackupError(
           'unavailable',
           `the repository has no space for the changes of ${capture.disk}`,
         );
+      }
       if (!isCopied) throw new BackupError('damaged', `block ${index} of ${capture.disk} cannot be read`);
       this.#blocks += 1;
+      missing -= 1;
     });
     await repository.copy(manifestCopy(capture), manifest.bytes);
     return new Set(blocks.keys().map((sha256) => blockCopy(capture, sha256)));
@@ -253,7 +275,7 @@ export class VolumeChanges {
   }
 
   #forgetOthers(ids: ReadonlySet<string>): void {
-    for (const map of [this.#asOf, this.#revisions.byVolume])
+    for (const map of [this.#asOf, this.#skipped, this.#revisions.byVolume])
       for (const id of map.keys()) if (!ids.has(id)) map.delete(id);
   }
 }

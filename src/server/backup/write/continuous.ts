@@ -96,6 +96,7 @@ export class ContinuousBackup implements Backup {
     const session = this.#session;
     const { problem } = this;
     const point = session?.writer.head?.summary;
+    const shortfall = session?.volumes.addSkippedTo(session.writer.shortfall.current);
     return {
       ...(problem !== undefined && { problem }),
       ...(session && { id: session.id }),
@@ -107,7 +108,7 @@ export class ContinuousBackup implements Backup {
           logSize: point.journal.size,
         },
       }),
-      ...(session?.writer.shortfall.current && { shortfall: session.writer.shortfall.current }),
+      ...(shortfall && { shortfall }),
       incomplete: session?.writer.incomplete ?? 0,
       ...(session && { volumes: session.volumes.oldest }),
     };

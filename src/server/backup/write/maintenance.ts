@@ -7,7 +7,7 @@ import { assertDefined } from '../../../base/ids.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
-import { getBackup, updateBackup, withoutPointsBefore } from '../record.ts';
+import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { isComplete, type Point, shortfallText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { firstRetained, listNumbered, pointNumberOf } from '../repository/repository.ts';
@@ -160,7 +160,18 @@ export async function freeSpace(parts: PruningParts, now: boolean, allowsIncompl
   if (!now || base === undefined) return;
   await removeSuperseded(repository, source, base, {
     onlyComplete: !allowsIncomplete,
-    requireSoleWriter: () => requireSoleWriter(repository, writer),
+    async beforeRemoving() {
+      await requireSoleWriter(repository, writer);
+      await recordIncomplete(parts);
+    },
+  });
+}
+
+/** Records that the points from `since`, or from the oldest, until now may lack content. */
+function recordIncomplete({ id, source }: PruningParts, since?: number): Promise<void> {
+  return updateBackup(source.rows, id, (known) => {
+    const record = assertDefined(known, 'record');
+    return withIncompletePoints(record, since ?? record.created, source.clock.now());
   });
 }
 
@@ -216,10 +227,10 @@ async function captureVolumes(
   return [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
 }
 
-async function takeSnapshot(
-  { source, pruner, writer, state }: MaintenanceParts,
-  writePoint: WritePoint,
-): Promise<void> {
+async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+  const { source, pruner, writer, state } = parts;
+  // The snapshot may end the shortfall, but the points before it stay incomplete.
+  if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
   state.hasLostContent = false;
   await writePoint(true);
   await writer.copied();

@@ -109,9 +109,13 @@ export class Pruner {
     for (const name of own) await checkArchive(repository, name);
     for (const name of images) await readCopy(repository, name);
     await this.#checkCopies(kept, content);
-    // If the marker does not fit, the removals make space for it.
-    const isMarked = await putMarker(repository, startName(kept.number));
-    await repository.removePointsBefore(kept);
+    // If the marker does not fit, it is tried again after each removal. Until then, the removed points look
+    // like damage to a reader.
+    const mark = () => putMarker(repository, startName(kept.number));
+    let isMarked = await mark();
+    await repository.removePointsBefore(kept, async () => {
+      isMarked ||= await mark();
+    });
     this.#used = new Set();
     try {
       // After this wait, every earlier copy is in an index. Later copies are added to `#used` as they are

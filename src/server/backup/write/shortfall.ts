@@ -9,7 +9,8 @@ import type { BytesByAccount, Point, Shortfall } from '../repository/point.ts';
 const MAX_ACCOUNTS = 10;
 const OTHERS = 'others';
 
-function add(
+/** Returns a shortfall with the content that was skipped at `time` added. */
+export function withSkipped(
   shortfall: Shortfall | undefined,
   time: number,
   skipped?: BytesByAccount,
@@ -42,10 +43,10 @@ export class ShortfallCounter {
   count({ number, time }: Point, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
     const snapshot = this.#snapshot;
     if (isSnapshot && snapshot?.number === number) {
-      this.current = add(snapshot.later, this.current?.since ?? time, skipped);
+      this.current = withSkipped(snapshot.later, this.current?.since ?? time, skipped);
       return;
     }
-    this.current = add(this.current, time, skipped);
-    if (snapshot && number > snapshot.number) snapshot.later = add(snapshot.later, time, skipped);
+    this.current = withSkipped(this.current, time, skipped);
+    if (snapshot && number > snapshot.number) snapshot.later = withSkipped(snapshot.later, time, skipped);
   }
 }

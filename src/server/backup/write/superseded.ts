@@ -64,7 +64,7 @@ export async function removeSuperseded(
   repository: RepositoryAccess,
   source: BackupSource,
   snapshot: Point,
-  { onlyComplete, requireSoleWriter }: { onlyComplete: boolean; requireSoleWriter: () => Promise<void> },
+  { onlyComplete, beforeRemoving }: { onlyComplete: boolean; beforeRemoving: () => Promise<void> },
 ): Promise<void> {
   const { number, needed } = await followPoints(repository, source, snapshot, onlyComplete);
   const recordsOf = async (name: string) => readRecords(repository, await openArchive(repository, name));
@@ -87,7 +87,7 @@ export async function removeSuperseded(
     if (!isNeeded) names.push(name);
   }
   if (names.length === 0) return;
-  await requireSoleWriter();
+  await beforeRemoving();
   // The marker should precede the removals. If it does not fit, it is tried again after each of them.
   const mark = () => putMarker(repository, thinnedName(number));
   let isMarked = await mark();

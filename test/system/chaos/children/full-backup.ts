@@ -21,7 +21,9 @@ for (let dump = 0; dump < 16; dump++) {
   // This creates a key, and fails if that is refused.
   await site.saved();
 }
-const behind = { lacking: await lacking(), losses: await restore('behind') };
+const listed = async () => JSON.stringify(await site.operator('ListBackups'));
+const status = JSON.stringify(await site.operator('GetStatus'));
+const behind = { status, listed: await listed(), lacking: await lacking(), losses: await restore('behind') };
 await assert.rejects(writeFile(join(disk, 'filler'), Buffer.alloc(2 ** 25)), { code: 'ENOSPC' });
 await site.operator('PruneBackup');
 await site.saved();
