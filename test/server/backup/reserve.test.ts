@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
 import { getBackup } from '../../../src/server/backup/record.ts';
 import { bucketRepository, initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
@@ -25,7 +26,8 @@ async function setUp(t: TestContext) {
     client,
     new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') }),
   );
-  const hooks = { beforeRemoval(_name: string): void {} };
+  const hooks = { beforeRemoval(_name: string): void {}, hasSpace: () => true };
+  const spaceForContent = async () => (hooks.hasSpace() ? bucket.spaceForContent() : 0);
   const remove = async (name: string) => {
     hooks.beforeRemoval(name);
     await bucket.remove(name);
@@ -33,6 +35,7 @@ async function setUp(t: TestContext) {
   const access = guardRemovals({
     ...bucket,
     remove,
+    spaceForContent,
     copy: (name, from) => writeCopy(bucket, name, from, ignore),
   });
   const { source, parts, commits, state } = memoryServer();
@@ -108,6 +111,20 @@ test('points that lack content stay recorded after a catch-up, until they are pr
   assert.deepEqual((await record())?.incomplete, { from: 1000, to: 60_000 });
   await prune(false);
   assert.equal((await record())?.incomplete, undefined);
+});
+
+test('content catches up by itself once what fills the repository is past the retention', async (t) => {
+  const { writer, dump, hooks, state, maintain, copies } = await setUp(t);
+  hooks.hasSpace = () => copies() < 3;
+  await dump();
+  state.time = 6 * DAY_MS;
+  await maintain();
+  assert.deepEqual([copies(), writer.shortfall.current?.bytes], [3, { dumps: 9 }]);
+  state.time = 8 * DAY_MS;
+  await maintain();
+  assert.equal(copies(), 1);
+  await maintain();
+  assert.equal(writer.shortfall.current, undefined);
 });
 
 for (const refusal of ['no writes', 'writes until a file is removed', 'all writes'])

@@ -1,6 +1,7 @@
 import { flag, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, validationError } from '../../../base/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { isRefusedWrite } from '../repository/reserve.ts';
 import type { BackupParts } from '../status.ts';
 
 /** Takes a snapshot, and removes everything before it from the repository. */
@@ -26,7 +27,10 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
         throw validationError('This server writes to no repository.');
       if (call.approved !== undefined) await call.commit({});
       const oldest = await continuous.prune(AllowIncomplete).catch((error: unknown) => {
-        throw validationError(`The repository was not pruned: ${messageOf(error)}`);
+        const advice = isRefusedWrite(error)
+          ? '. If it is full, it needs space for one more snapshot: add some, or change to a new repository'
+          : '';
+        throw validationError(`The repository was not pruned: ${messageOf(error)}${advice}`);
       });
       return { OldestPoint: isoTime(oldest) };
     },

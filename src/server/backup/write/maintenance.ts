@@ -89,6 +89,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   if (isDue) await takeSnapshot(parts, writePoint);
   const kept = await findFirstToKeep(parts);
   if (kept !== undefined) await pruneBefore(parts, kept).then(() => parts.reserve.resume());
+  if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
   const newest = state.snapshots.at(-1);
   if (newest?.lost !== 0) throw lostContent(newest, 'the last complete point is not pruned');
 }
@@ -150,21 +151,44 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
  * `allowsIncomplete` is set.
  */
 export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
-  const { source, pruner, writer, state } = parts;
+  const { pruner, state } = parts;
   const { repository } = pruner;
   const complete = state.snapshots.findLast(isComplete);
   const kept = now ? complete : await findFirstToKeep(parts);
   if (kept !== undefined && kept.number > (await firstRetained(repository)))
     await pruneBefore(parts, kept).catch((error: unknown) => isRefusedWrite(error) || ignoreDamage(error));
   const base = complete ?? (allowsIncomplete ? state.snapshots.at(-1) : undefined);
-  if (!now || base === undefined) return;
-  await removeSuperseded(repository, source, base, {
-    onlyComplete: !allowsIncomplete,
-    async beforeRemoving() {
-      await requireSoleWriter(repository, writer);
-      await recordIncomplete(parts);
-    },
+  if (!now) await removeExpiredContent(parts);
+  else if (base !== undefined) await thin(parts, base, { onlyComplete: !allowsIncomplete });
+}
+
+/**
+ * While content is behind, no snapshot is taken, so the retention cannot prune the last complete one. Once
+ * the last complete point is past the retention, this removes what was overwritten or deleted before it.
+ */
+async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
+  const { source, days, guard, state } = parts;
+  const base = state.snapshots.findLast(isComplete);
+  const time = source.clock.now();
+  const until = time - days() * DAY_MS;
+  if (base === undefined || (await guard.check(time)) !== undefined) return false;
+  if (state.snapshots.some((each) => each.number <= base.number && each.time > until)) return false;
+  return thin(parts, base, { onlyComplete: true, until });
+}
+
+/** Like `removeSuperseded`. The record changes last, because the data's disk may be full too. */
+async function thin(parts: PruningParts, base: Point, options: { onlyComplete: boolean; until?: number }) {
+  const {
+    source,
+    writer,
+    pruner: { repository },
+  } = parts;
+  const hasRemoved = await removeSuperseded(repository, source, base, {
+    ...options,
+    requireSoleWriter: () => requireSoleWriter(repository, writer),
   });
+  if (hasRemoved) await recordIncomplete(parts);
+  return hasRemoved;
 }
 
 /** Records that the points from `since`, or from the oldest, until now may lack content. */

@@ -38,6 +38,8 @@ async function followPoints(
     openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
   const places = new Map<string, readonly number[]>();
   let archive = await openAuthentic<Point>(repository, snapshotName(snapshot), source);
+  // The clock may have been set back, so the last point need not have the latest time.
+  let { time } = snapshot;
   for (;;) {
     for await (const [head, body] of readRecords(repository, archive)) {
       if (head[0] !== 'row') continue;
@@ -55,18 +57,31 @@ async function followPoints(
     if (onlyComplete && content !== null && !isComplete((await open<ContentSummary>(content))?.summary))
       break;
     archive = next;
+    time = Math.max(time, next.summary.time);
   }
-  return { number: archive.summary.number, needed: new Set([...places.values()].flat()) };
+  return { number: archive.summary.number, time, needed: new Set([...places.values()].flat()) };
 }
 
-/** Keeps the content of the last complete point after `snapshot`, or without `onlyComplete` of the newest. */
+interface Options {
+  readonly onlyComplete: boolean;
+  /** If set, nothing is removed unless the kept point and those before it are at most as new as this time. */
+  readonly until?: number;
+  readonly requireSoleWriter: () => Promise<void>;
+}
+
+/**
+ * Keeps the content of the last complete point after `snapshot`, or without `onlyComplete` of the newest.
+ * Returns whether it removed anything.
+ */
 export async function removeSuperseded(
   repository: RepositoryAccess,
   source: BackupSource,
   snapshot: Point,
-  { onlyComplete, beforeRemoving }: { onlyComplete: boolean; beforeRemoving: () => Promise<void> },
-): Promise<void> {
-  const { number, needed } = await followPoints(repository, source, snapshot, onlyComplete);
+  { onlyComplete, until, requireSoleWriter }: Options,
+): Promise<boolean> {
+  const { number, time, needed } = await followPoints(repository, source, snapshot, onlyComplete);
+  if (until !== undefined && (time > until || (await repository.size(thinnedName(number))) !== undefined))
+    return false;
   const recordsOf = async (name: string) => readRecords(repository, await openArchive(repository, name));
   const earlier = new Set<string>();
   for (const name of await listNumbered(repository, 'content'))
@@ -86,8 +101,8 @@ export async function removeSuperseded(
         isNeeded ||= head[0] === 'range' && needed.has(placeOf(head[1], head[2]));
     if (!isNeeded) names.push(name);
   }
-  if (names.length === 0) return;
-  await beforeRemoving();
+  if (names.length === 0) return false;
+  await requireSoleWriter();
   // The marker should precede the removals. If it does not fit, it is tried again after each of them.
   const mark = () => putMarker(repository, thinnedName(number));
   let isMarked = await mark();
@@ -95,4 +110,5 @@ export async function removeSuperseded(
     await repository.removeUnique(name);
     if (!isMarked) isMarked = await mark();
   }
+  return true;
 }
