@@ -66,7 +66,7 @@ for (const [flags, code, message] of [
   [
     '--dry-run --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0',
     0,
-    /anonymous-requests.*NOT FIT.*--seal, --backup, --recovery-folder/s,
+    /anonymous-requests.*GB a day.*journal-retention-days=365.*NOT FIT.*--seal, --backup, --recovery-folder/s,
   ],
   ['--law Germny', 2, /--law is not valid.*Germany/],
   ['--provider Acme', 2, /no terminal.*--provider-law/s],

@@ -71,10 +71,11 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
 /** Says what a thief of the machine gets, or what stopping one costs. */
 export const showCostOfSeal = ({ sealNeeds }: Plan): void => print(`\n${SEAL_COSTS[sealNeeds]}`);
 
-/** The figure is for calls of Encrypt, which take up to 245 bytes each. */
+/** The figure is for calls of Encrypt, which take up to 245 bytes each, and 32 in the log's tree. */
 export const showGrowthOfLog = (): void =>
   print(
-    '\nThe audit log and its backup each grow by about 2 GB a day at 100 calls a second, and nothing expires by default.\n' +
+    '\nThe audit log grows by up to 2.4 GB a day at 100 calls a second, and nothing expires by default.\n' +
+      'The backup holds all of it, and a second copy of the last `backup-days`.\n' +
       'To keep a year of it: lockholm admin set journal-retention-days=365',
   );
 

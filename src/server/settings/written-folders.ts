@@ -85,8 +85,17 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
   xksUrl: 'none',
 };
 
-/** Returns the folders, some of which may not exist yet. Throws if there is no temporary folder. */
+/** The temporary folder can be removed while the server runs, which must not hide the other disks. */
+function temporaryFolders(): readonly NamedFolder[] {
+  try {
+    return [{ id: 'temporary', folder: findTemporaryFolder() }];
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the folders, some of which may not exist yet. */
 export const writtenFolders = (settings: Settings): readonly NamedFolder[] => [
   ...Object.values(writes).flatMap((each) => (each === 'none' ? [] : each(settings))),
-  { id: 'temporary', folder: findTemporaryFolder() },
+  ...temporaryFolders(),
 ];

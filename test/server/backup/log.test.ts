@@ -7,15 +7,20 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { listCopies } from '../../../src/server/backup/repository/repository.ts';
 import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
+import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
+import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
 import {
   encodeLogFrame,
   entriesOfBlock,
   logFilePath,
   readLogFrames,
 } from '../../../src/server/platform/audit/journal/backup-frames.ts';
+import { BLOCK_MAX, recordSize } from '../../../src/server/platform/audit/journal/format.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { event } from '../platform/audit/sample.ts';
 import { setUp } from './fixture.ts';
+
+const events = (length: number) => Array.from({ length }, () => event());
 
 async function bytesIn(folder: string, ending = ''): Promise<number> {
   const names = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith(ending));
@@ -43,8 +48,13 @@ test('a call costs the repository at most 1.2 times its bytes in the log, in poi
   const { open, source, file, folder } = await setUp(t);
   const { save, pruner, writer } = await open();
   await save(true);
-  for (let point = 0; point < 4; point++) {
-    await Promise.all(Array.from({ length: 500 }, () => source.journal.append(event())));
+  // On a busy server, some calls have no index yet at each point.
+  const { cut } = source;
+  let unnumbered: readonly EncodedEvent[] = [];
+  t.mock.method(source, 'cut', async () => ({ ...(await cut()), unnumbered }));
+  for (const waiting of [50, 50, 50, 0]) {
+    await Promise.all([...unnumbered, ...events(500)].map((each) => source.journal.append(each)));
+    unnumbered = events(waiting);
     await save(false);
   }
   const limit = 1.2 * (await bytesIn(join(source.data, 'journal'), '.blocks'));
@@ -52,6 +62,20 @@ test('a call costs the repository at most 1.2 times its bytes in the log, in poi
   await save(true);
   await pruner.prune((await listSnapshots(folder, source)).at(-1) ?? assert.fail(), writer);
   assert.ok((await bytesIn(file(''))) <= limit);
+});
+
+test('a restore has the events that had no index, also if they fill several blocks', async (t) => {
+  const { open, source, restore } = await setUp(t);
+  const unnumbered = events(Math.ceil((1.5 * BLOCK_MAX) / recordSize(event())));
+  const { cut } = source;
+  t.mock.method(source, 'cut', async () => ({ ...(await cut()), unnumbered }));
+  await (await open()).save(true);
+  await restore();
+  const restored = await Array.fromAsync(readRestoredLog(join(source.data, 'restored/journal')));
+  assert.deepEqual(
+    restored.map(({ id }) => id),
+    unnumbered.map(({ id }) => id),
+  );
 });
 
 test('snapshots share their log files, also if the seal no longer authenticates the earlier one', async (t) => {

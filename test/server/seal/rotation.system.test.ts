@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -135,6 +135,12 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
 test('the repository continues, and each point opens with the seal of its time', async () => {
   await site.saved();
   assert.equal((await site.status()).Problem, undefined);
+  // The snapshot of the new seal names the log files of the old one, and adds only later entries.
+  const firsts = readdirSync(path('repo/files'), { recursive: true, encoding: 'utf8' }).flatMap(
+    (name) => /journal\+(\d+)-/.exec(name)?.[1] ?? [],
+  );
+  assert.ok(firsts.length > 1);
+  assert.deepEqual(firsts, [...new Set(firsts)]);
   for (const [name, at, seal, other] of [
     ['earlier', before, 'seal.generation-1', 'seal'],
     ['later', undefined, 'seal', 'seal.generation-1'],

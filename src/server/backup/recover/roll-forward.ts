@@ -29,8 +29,9 @@ import type { Tables } from '../../platform/database/table.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type Archive, ArchiveWriter, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
-import { outlineOf, type Point, type RecordHead, rowOfRecord } from '../repository/point.ts';
+import { outlineOf, type Point, rowOfRecord } from '../repository/point.ts';
 import { copyName, endName, pointName, putFile, type Repository } from '../repository/repository.ts';
+import { unnumberedIn } from '../repository/unnumbered.ts';
 import { openAuthentic } from '../write/authentic.ts';
 import { hasPoint } from '../write/session.ts';
 import type { SealedSource } from '../write/source.ts';
@@ -105,12 +106,12 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
       if (head[0] === 'row') {
         unexplained.delete(`${head[1]} ${head[2]}`);
         if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
-      } else if (head[0] === 'outbox') unnumbered.push(eventOfRecord(head, body));
-      else
-        for await (const { beginsSegment, events } of entriesOf(head, body)) {
-          if (beginsSegment) journal.beginSegment();
-          await journal.add(events);
-        }
+      }
+      unnumbered.push(...unnumberedIn(head, body));
+      for await (const { beginsSegment, events } of entriesOf(head, body)) {
+        if (beginsSegment) journal.beginSegment();
+        await journal.add(events);
+      }
     }
     await putRows(parts, rows);
     if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
@@ -134,20 +135,15 @@ export async function mayLeave(
   const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
   for (const point of points) {
     const entriesOf = entryReader();
-    for await (const [head, body] of readRecords(repository, point))
-      if (head[0] === 'outbox') note(eventOfRecord(head, body));
-      else for await (const { events } of entriesOf(head, body)) events.forEach(note);
+    for await (const [head, body] of readRecords(repository, point)) {
+      unnumberedIn(head, body).forEach(note);
+      for await (const { events } of entriesOf(head, body)) events.forEach(note);
+    }
   }
   for (const { id } of journal.unnumbered) missing.delete(id);
   for await (const { id } of journal.read(base.journal.size, 'own')) missing.delete(id);
   return missing.size === 0;
 }
-
-const eventOfRecord = ([, id, size]: Extract<RecordHead, { 0: 'outbox' }>, bytes: Buffer): EncodedEvent => ({
-  id,
-  envelope: bytes.subarray(0, size),
-  body: bytes.subarray(size),
-});
 
 /** Returns the rows that belong in a backup, and have changed in the database after a point. */
 async function changedSince({ inside, tables }: RollParts, { position }: Point): Promise<Set<string>> {
@@ -251,7 +247,7 @@ export async function claimRepository({ repository, newest, source }: RollParts)
   };
   const archive = new ArchiveWriter(repository, pointName(point.number));
   for await (const [head, body] of readRecords(repository, newest))
-    if (head[0] === 'outbox') await archive.add(head, body);
+    if (unnumberedIn(head, body).length > 0) await archive.add(head, body);
   await archive.publish(point, source.authenticator, outlineOf(point));
   await putFile(repository, endName(point.number), '');
   return position;

@@ -182,6 +182,7 @@ export const isComplete = (index?: Omit<ContentSummary, 'lost'> & { lost: number
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string]
   | readonly [kind: 'outbox', id: string, envelopeSize: number]
+  | readonly [kind: 'unnumbered']
   | readonly [kind: 'block']
   | readonly [kind: 'range', path: string, at: number, isChecked?: true]
   | readonly [kind: 'file', path: string]

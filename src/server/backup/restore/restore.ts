@@ -56,6 +56,7 @@ import type { Point } from '../repository/point.ts';
 import { rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointName } from '../repository/repository.ts';
+import { unnumberedIn } from '../repository/unnumbered.ts';
 import { withProgress } from '../verify.ts';
 import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
@@ -321,10 +322,8 @@ async function applyPlan(
       if (head[0] === 'row') put(rowOfRecord(head, body));
       else if (head[0] === 'block') log.addFrames(body);
       else if (head[0] === 'range') log.addRange(head[1], head[2], body);
-      else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
-        const [, id, size] = head;
-        events.set(id, { id, envelope: body.subarray(0, size), body: body.subarray(size) });
-      }
+      else if (archive.summary.id === target.summary.id)
+        for (const event of unnumberedIn(head, body)) events.set(event.id, event);
     }
   }
   log.finish(target.summary, [...events.values()]);
@@ -341,7 +340,8 @@ async function saveLaterCalls(
 ): Promise<readonly Archive[]> {
   const point = target.summary;
   const restored = new Set<string>();
-  for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
+  for await (const [head, body] of readRecords(repository, target))
+    for (const { id } of unnumberedIn(head, body)) restored.add(id);
   const plan = await planRestore(repository).catch((error: unknown) => {
     if (!(error instanceof BackupError && error.code === 'seal')) throw error;
   });

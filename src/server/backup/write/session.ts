@@ -29,6 +29,7 @@ import {
   readIdentity,
 } from '../repository/repository.ts';
 import { Reserve } from '../repository/reserve.ts';
+import { unnumberedIn } from '../repository/unnumbered.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
 import { isOfEarlierSeal, requireAuthentic } from './authentic.ts';
 import { canCatchUp, freeSpace, maintain, type SessionState, type WritePoint } from './maintenance.ts';
@@ -155,7 +156,8 @@ export async function hasPoint(
 async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
   const ids: string[] = [];
   if (!isOutline(point) && !mayRepeatEvents(point.summary))
-    for await (const [head] of readRecords(repository, point)) if (head[0] === 'outbox') ids.push(head[1]);
+    for await (const [head, body] of readRecords(repository, point))
+      for (const { id } of unnumberedIn(head, body)) ids.push(id);
   return ids;
 }
 

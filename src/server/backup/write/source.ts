@@ -12,6 +12,7 @@ import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import type { ContentBucket } from '../../services/s3/index.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import { writeUnnumbered } from '../repository/unnumbered.ts';
 import type { Captures } from '../volumes/captures.ts';
 
 export interface BackupSource extends Tables {
@@ -86,6 +87,5 @@ export async function writeRows(
       await archive.add(['row', row.table, row.id, row.version, macText(row)], row.content);
       if (files !== 'none' && row.version > 0) withFiles?.(row);
     }
-  for (const { id, envelope, body } of unnumbered)
-    await archive.add(['outbox', id, envelope.length], Buffer.concat([envelope, body]));
+  await writeUnnumbered(archive, unnumbered);
 }

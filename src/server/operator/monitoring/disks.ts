@@ -4,18 +4,18 @@ import { DiskGauge, type DiskSpace, measureFolders } from '../../../base/files/d
 import { isWithin } from '../../../base/files/disks.ts';
 import type { HostClient } from '../../../keys/hsm-host/client.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import { backupReserveOf } from '../../backup/repository/reserve.ts';
 import { listed } from '../../platform/service/problems.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { writtenFolders } from '../../settings/written-folders.ts';
 
 const MIB = 1024 ** 2;
 const LOW_BYTES = 50 * 1024 * MIB;
-/** A backup stops copying content at a reserve, which on a small disk is more than a tenth. */
-const LOW_BACKUP_BYTES = 128 * MIB;
 
+/** A backup stops copying content at its reserve, which on a small disk is more than a tenth. */
 const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
   bytes < Math.min(total / 10, LOW_BYTES) ||
-  (id === 'backup' && bytes < Math.min(total / 2, LOW_BACKUP_BYTES));
+  (id === 'backup' && bytes < Math.min(total / 2, 2 * backupReserveOf(total)));
 
 /** Names the disks that need the operator, with their free space. Returns undefined if there are none. */
 export const describeLowDisks = (disks: readonly DiskSpace[]): string | undefined =>

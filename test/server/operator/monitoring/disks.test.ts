@@ -7,10 +7,13 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DiskGauge } from '../../../../src/base/files/disk-gauge.ts';
+import type { Checkup } from '../../../../src/cli/doctor/check.ts';
+import { operationChecks } from '../../../../src/cli/doctor/operation.ts';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../../src/keys/hsm-host/host.ts';
 import { VolumeClient } from '../../../../src/keys/volume-host/client.ts';
 import { openVolumeHost } from '../../../../src/keys/volume-host/host.ts';
+import { backupReserveOf } from '../../../../src/server/backup/repository/reserve.ts';
 import { describeLowDisks, diskGauges } from '../../../../src/server/operator/monitoring/disks.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
 import { replaceBuiltin } from '../../../support/replace-builtin.ts';
@@ -65,6 +68,36 @@ test('each folder is reported if its own disk is nearly full', async (t) => {
 test('a small backup disk is reported before content stops at its reserve of a third', () => {
   const disks = ['backup', 'seal'].map((id) => ({ id, bytes: 30 * MIB, total: 80 * MIB }));
   assert.equal(describeLowDisks(disks), 'backup has 30 MiB free');
+});
+
+test('a backup disk of any size is reported well before content stops', () => {
+  for (let total = 16 * MIB; total < 2 ** 50; total *= 1.5)
+    assert.ok(describeLowDisks([{ id: 'backup', bytes: 1.4 * backupReserveOf(total), total }]), `${total}`);
+});
+
+test('`doctor` names a disk that is low, also if no server runs', async (t) => {
+  const cwd = await temporaryFolder(t);
+  const settings = loadSettings({ flags: { backup: 'repo' }, env: {}, cwd });
+  const statfs = async (path: string) => ({
+    bsize: MIB,
+    blocks: 80,
+    bavail: path === settings.backup ? 3 : 80,
+  });
+  using _disk = replaceBuiltin(fs, 'statfs', statfs as never);
+  assert.match(
+    JSON.stringify(await operationChecks.disks({ settings } as Checkup)),
+    /"problem".*backup has 3 MiB free.*df -h \S+repo"/,
+  );
+});
+
+test('the other disks are still measured if the temporary folder is gone', async (t) => {
+  const cwd = await temporaryFolder(t);
+  mkdirSync(join(cwd, 'data'));
+  t.mock.property(process, 'env', { ...process.env, TMPDIR: join(cwd, 'gone') });
+  assert.deepEqual(
+    (await measure(cwd, noHosts)).map(({ id }) => id),
+    ['database'],
+  );
 });
 
 test('a disk that hangs is asked only once, and delays no caller for long', async (t) => {

@@ -1,0 +1,42 @@
+/**
+ * The records of the events that had no index at a point's instant. The next point has these events again, in
+ * its blocks. A busy server always has some, so they are compressed like blocks.
+ */
+
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import { BLOCK_MAX, decodeBlock, encodeBlock, recordSize } from '../../platform/audit/journal/format.ts';
+import { BackupError } from '../errors.ts';
+import type { ArchiveWriter } from './archive.ts';
+import type { RecordHead } from './point.ts';
+
+export async function writeUnnumbered(
+  archive: ArchiveWriter,
+  events: readonly EncodedEvent[],
+): Promise<void> {
+  let block: EncodedEvent[] = [];
+  let bytes = 0;
+  for (const event of events) {
+    if (bytes + recordSize(event) > BLOCK_MAX) {
+      await archive.add(['unnumbered'], encodeBlock(block));
+      [block, bytes] = [[], 0];
+    }
+    block.push(event);
+    bytes += recordSize(event);
+  }
+  if (block.length > 0) await archive.add(['unnumbered'], encodeBlock(block));
+}
+
+/** Returns the unnumbered events of a record of any kind. Throws BackupError `damaged`. */
+export function unnumberedIn(head: RecordHead, body: Buffer): readonly EncodedEvent[] {
+  // Version 0.3.0 wrote a record for each event.
+  if (head[0] === 'outbox') {
+    const [, id, size] = head;
+    return [{ id, envelope: body.subarray(0, size), body: body.subarray(size) }];
+  }
+  if (head[0] !== 'unnumbered') return [];
+  try {
+    return decodeBlock(body);
+  } catch {
+    throw new BackupError('damaged', 'a point has a damaged block of the audit log');
+  }
+}
