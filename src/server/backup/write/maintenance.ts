@@ -7,7 +7,7 @@ import { assertDefined } from '../../../base/ids.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
-import { getBackup, updateBackup, withoutPointsBefore } from '../record.ts';
+import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
 import { isComplete, type Point, shortfallText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { firstRetained, listNumbered, pointNumberOf } from '../repository/repository.ts';
@@ -89,6 +89,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   if (isDue) await takeSnapshot(parts, writePoint);
   const kept = await findFirstToKeep(parts);
   if (kept !== undefined) await pruneBefore(parts, kept).then(() => parts.reserve.resume());
+  if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
   const newest = state.snapshots.at(-1);
   if (newest?.lost !== 0) throw lostContent(newest, 'the last complete point is not pruned');
 }
@@ -150,17 +151,51 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
  * `allowsIncomplete` is set.
  */
 export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
-  const { source, pruner, writer, state } = parts;
+  const { pruner, state } = parts;
   const { repository } = pruner;
   const complete = state.snapshots.findLast(isComplete);
   const kept = now ? complete : await findFirstToKeep(parts);
   if (kept !== undefined && kept.number > (await firstRetained(repository)))
     await pruneBefore(parts, kept).catch((error: unknown) => isRefusedWrite(error) || ignoreDamage(error));
   const base = complete ?? (allowsIncomplete ? state.snapshots.at(-1) : undefined);
-  if (!now || base === undefined) return;
-  await removeSuperseded(repository, source, base, {
-    onlyComplete: !allowsIncomplete,
+  if (!now) await removeExpiredContent(parts);
+  else if (base !== undefined) await thin(parts, base, { onlyComplete: !allowsIncomplete });
+}
+
+/**
+ * While content is behind, no snapshot is taken, so the retention cannot prune the last complete one. Once
+ * the last complete point is past the retention, this removes what was overwritten or deleted before it.
+ */
+async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
+  const { source, days, guard, state } = parts;
+  const base = state.snapshots.findLast(isComplete);
+  const time = source.clock.now();
+  const until = time - days() * DAY_MS;
+  if (base === undefined || (await guard.check(time)) !== undefined) return false;
+  if (state.snapshots.some((each) => each.number <= base.number && each.time > until)) return false;
+  return thin(parts, base, { onlyComplete: true, until });
+}
+
+/** Like `removeSuperseded`. The record changes last, because the data's disk may be full too. */
+async function thin(parts: PruningParts, base: Point, options: { onlyComplete: boolean; until?: number }) {
+  const {
+    source,
+    writer,
+    pruner: { repository },
+  } = parts;
+  const hasRemoved = await removeSuperseded(repository, source, base, {
+    ...options,
     requireSoleWriter: () => requireSoleWriter(repository, writer),
+  });
+  if (hasRemoved) await recordIncomplete(parts);
+  return hasRemoved;
+}
+
+/** Records that the points from `since`, or from the oldest, until now may lack content. */
+function recordIncomplete({ id, source }: PruningParts, since?: number): Promise<void> {
+  return updateBackup(source.rows, id, (known) => {
+    const record = assertDefined(known, 'record');
+    return withIncompletePoints(record, since ?? record.created, source.clock.now());
   });
 }
 
@@ -216,10 +251,10 @@ async function captureVolumes(
   return [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
 }
 
-async function takeSnapshot(
-  { source, pruner, writer, state }: MaintenanceParts,
-  writePoint: WritePoint,
-): Promise<void> {
+async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+  const { source, pruner, writer, state } = parts;
+  // The snapshot may end the shortfall, but the points before it stay incomplete.
+  if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
   state.hasLostContent = false;
   await writePoint(true);
   await writer.copied();
