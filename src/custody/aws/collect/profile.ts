@@ -98,7 +98,10 @@ export async function openProfile(
 }
 
 /** Follows `source_profile`, and returns the profiles from the last source to the named one. */
-function sourceFirst(profiles: Readonly<Record<string, ProfileSettings>>, name: string): readonly ProfileSettings[] {
+function sourceFirst(
+  profiles: Readonly<Record<string, ProfileSettings>>,
+  name: string,
+): readonly ProfileSettings[] {
   const found: ProfileSettings[] = [];
   let next = profiles[name];
   while (next && !found.includes(next)) {
