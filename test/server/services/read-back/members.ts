@@ -28,7 +28,9 @@ export function leavesOfText(text: string): Leaf[] {
   if (!text.startsWith('<')) return leavesOf(JSON.parse(text || '{}'));
   return [...text.matchAll(/<(\w+)>(?=((?:<member>[^<]*<\/member>)+|[^<]*)<\/\1>)/g)].flatMap(
     ([, name = '', content = '']) =>
-      content.split(/<\/?member>/).map((value): Leaf => [name, decodeURIComponent(value)]),
+      content
+        .split(/<\/?member>/)
+        .map((value): Leaf => [name, value.startsWith('%7B') ? decodeURIComponent(value) : value]),
   );
 }
 

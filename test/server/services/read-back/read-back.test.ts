@@ -27,7 +27,7 @@ import {
 import type { Setting } from './setting.ts';
 import { NOT_TRIED, settingsOf } from './settings.ts';
 
-const SETS = /^(?:Put|Update|Modify|Set|Enable|Tag|Change)/;
+const SETS = /^(?:Put|Update|Modify|Set|Enable|Tag|Change|Create|Copy|Replicate)/;
 /** These members describe the request, and not the setting. */
 const OF_REQUEST =
   /^(?:DryRun|BypassPolicyLockoutSafetyCheck|ChecksumAlgorithm|ContentMD5|ExpectedBucketOwner|RequestPayer)$/;

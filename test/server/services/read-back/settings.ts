@@ -19,6 +19,10 @@ const PermissionsBoundary = `${IAM}:policy/sample`;
 const boundary = { renamed: { PermissionsBoundary: 'PermissionsBoundaryArn' } };
 const OpenIDConnectProviderArn = `${IAM}:oidc-provider/sample.example.com`;
 const newTags = [{ Key: 'team', Value: 'v#' }];
+const tagged = (ResourceType: string) => ({ TagSpecifications: [{ ResourceType, Tags: newTags }] });
+const ofTagging = { 'TagSpecifications.ResourceType': 'it addresses the tags' };
+const grantees = { GranteePrincipal: `${IAM}:role/sample`, RetiringPrincipal: `${IAM}:user/sample` };
+const MAP = 'it is a map, whose entries are compared instead';
 const role = { Description: 'd#', MaxSessionDuration: 7200 };
 
 const iam = {
@@ -78,6 +82,11 @@ const iam = {
     { AccountAlias: 'alias#' },
     { renamed: { AccountAlias: 'AccountAliases' } },
   ),
+  'iam:CreateServiceLinkedRole': setting(
+    'GetRole',
+    { AWSServiceName: 'autoscaling.amazonaws.com', CustomSuffix: 's#', Description: 'd#' },
+    { unread: { AWSServiceName: 'it is part of the path', CustomSuffix: 'it is part of the name' } },
+  ),
   'iam:UpdateAccessKey': setting('ListAccessKeys', {
     UserName: 'sample',
     AccessKeyId: '@',
@@ -133,6 +142,25 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       { read: 'DescribeKey GetKeyPolicy ListResourceTags', refused: /CustomKeyStoreId|XksKeyId/ },
     ),
     'kms:CreateAlias': setting('ListAliases', { AliasName: 'alias/a#', TargetKeyId }, aliases),
+    'kms:CreateGrant': setting(
+      'ListGrants',
+      [
+        { ...grantees, Constraints: { EncryptionContextEquals: { a: 'v#' } } },
+        { ...grantees, Constraints: { EncryptionContextSubset: { a: 'v#' } } },
+        {
+          GranteeServicePrincipal: 'logs.amazonaws.com',
+          RetiringServicePrincipal: 'logs.amazonaws.com',
+          Constraints: { SourceArn: `arn:aws:logs:us-east-1:${ACCOUNT}:log-group:g#` },
+        },
+      ].map((grant) => ({ KeyId, Name: 'g#', Operations: ['Decrypt'], ...grant })),
+      {
+        unread: {
+          GrantTokens: 'they authorise the request',
+          'Constraints.EncryptionContextEquals': MAP,
+          'Constraints.EncryptionContextSubset': MAP,
+        },
+      },
+    ),
     'kms:UpdateAlias': setting('ListAliases', { AliasName: 'alias/old', TargetKeyId }, aliases),
     'kms:PutKeyPolicy': setting('GetKeyPolicy', { KeyId, PolicyName: 'default', Policy }),
     'kms:UpdateKeyDescription': setting('DescribeKey', { KeyId, Description: 'd#' }),
@@ -142,6 +170,18 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       'DescribeKey',
       { KeyId, PrimaryRegion: 'eu-west-1' },
       { renamed: { PrimaryRegion: 'PrimaryKey.Region' } },
+    ),
+    'cloudhsm:CreateCluster': setting(
+      'DescribeClusters',
+      {
+        HsmType: 'hsm2m.medium',
+        Mode: 'NON_FIPS',
+        NetworkType: 'IPV4',
+        SubnetIds: ['subnet-0123456789abcdef0'],
+        BackupRetentionPolicy: { Type: 'DAYS', Value: '34' },
+        TagList: newTags,
+      },
+      { unread: { SubnetIds: 'they become SubnetMapping', SourceBackupId: 'it needs a backup to restore' } },
     ),
     'cloudhsm:ModifyBackupAttributes': setting('DescribeBackups', { BackupId, NeverExpires: true }),
     'cloudhsm:ModifyCluster': setting(
@@ -158,6 +198,41 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       'DescribeTags',
       { Resources: [VolumeId], Tags: newTags },
       { renamed: { Resources: 'resourceId' } },
+    ),
+    'ec2:CreateVolume': setting(
+      'DescribeVolumes',
+      [
+        { AvailabilityZone: 'us-east-1a', ...volume, Encrypted: true, KmsKeyId: KeyId, ...tagged('volume') },
+        { AvailabilityZoneId: 'use1-az1', SnapshotId },
+      ],
+      { ...volumes, unread: { ...ofTagging, ClientToken: 'it identifies the request' } },
+    ),
+    'ec2:CreateSnapshot': setting(
+      'DescribeSnapshots',
+      { VolumeId, Description: 'd#', ...tagged('snapshot') },
+      { unread: { ...ofTagging, Location: 'AWS does not return it' } },
+    ),
+    'ec2:CopySnapshot': setting(
+      'DescribeSnapshots',
+      {
+        SourceRegion: 'us-east-1',
+        SourceSnapshotId: SnapshotId,
+        Description: 'd#',
+        Encrypted: true,
+        KmsKeyId: KeyId,
+        ...tagged('snapshot'),
+      },
+      {
+        unread: {
+          ...ofTagging,
+          ...Object.fromEntries(
+            ['SourceRegion', 'SourceSnapshotId', 'DestinationRegion', 'PresignedUrl'].map((name) => [
+              name,
+              'it addresses the request',
+            ]),
+          ),
+        },
+      },
     ),
     'ec2:ModifyVolume': setting('DescribeVolumes', { VolumeId, ...volume }, volumes),
     'ec2:ModifyEbsDefaultKmsKeyId': setting('GetEbsDefaultKmsKeyId', { KmsKeyId: KeyId }),
@@ -198,6 +273,9 @@ export const settingsOf = (resources: Resources): Readonly<Record<string, Settin
 export const NOT_TRIED: Readonly<Record<string, string>> = {
   'ebs:PutSnapshotBlock': 'it writes content',
   's3:PutObject': 'it writes content',
+  's3:CopyObject': 'it writes content',
+  's3:CreateMultipartUpload': 'it writes content',
+  's3:CreateBucket': 'its settings are read by the operations that are tried with their own writes',
   's3:UpdateObjectEncryption': 'it rewraps content',
   's3:PutBucketAcl': 'only the ACL that every bucket has is accepted',
   's3:PutObjectAcl': 'only the ACL that every object has is accepted',
@@ -210,6 +288,14 @@ export const NOT_TRIED: Readonly<Record<string, string>> = {
   'tagging:TagResources': 'acceptance.test.ts reads it back for every type of resource',
   'kms:UpdateCustomKeyStore': 'it needs a key store, and never returns its secrets',
   'ec2:EnableEbsEncryptionByDefault': 'it has no members',
+  'kms:CreateCustomKeyStore': 'it needs a cluster or a proxy, and never returns its secrets',
+  'kms:ReplicateKey': 'the replica is in another Region, and this test calls only one',
+  'cloudhsm:CopyBackupToRegion': 'the copy is in another Region, and this test calls only one',
+  'cloudhsm:CreateHsm': 'it starts a process',
+  'iam:CreateAccessKey': 'it has no members but the user',
+  'xks:CreateProxy': 'it has no members but the name',
+  'xks:CreateProxyCredential': 'it creates a credential',
+  'lockholm:CreateSignInLink': 'it creates a credential',
   'kms:EnableKey': 'it has no members but the key',
   'iam:SetDefaultPolicyVersion': 'it has no members but the version',
 };
