@@ -72,7 +72,8 @@ async function save({
   };
   const send = async ({ call, input, region }: AwsRequest) => {
     const answer = all[call];
-    if (answer) return typeof answer === 'function' ? answer(input as Record<string, string>, region) : answer;
+    if (answer)
+      return typeof answer === 'function' ? answer(input as Record<string, string>, region) : answer;
     const { keep, absent } = callRow(call);
     return absent ? refuse(absent) : Object.fromEntries(Object.keys(keep).map((name) => [name, []]));
   };
