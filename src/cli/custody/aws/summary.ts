@@ -1,4 +1,4 @@
-/** The report on AWS accounts in at most 40 lines, whatever the accounts contain. A baseline adds up to 12. */
+/** The report on AWS accounts in at most 40 lines, whatever they contain. A baseline adds up to 12. */
 
 import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import { type AwsReport, countProtections, type ProtectionCount } from '../../../custody/aws/judge/report.ts';

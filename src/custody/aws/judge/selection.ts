@@ -61,7 +61,7 @@ function matchesPattern(pattern: string, text: string): boolean {
   return text.startsWith(first) && text.slice(position).endsWith(last);
 }
 
-interface Subject {
+interface Candidate {
   readonly kind: string;
   readonly arn: string;
   /** It is undefined where tags are not read: for roles, and for keys of accounts outside the report. */
@@ -69,7 +69,7 @@ interface Subject {
 }
 
 /** Returns undefined if the answer depends on tags that could not be read. */
-function matches(selector: Selector, { kind, arn, regionTags }: Subject): boolean | undefined {
+function matches(selector: Selector, { kind, arn, regionTags }: Candidate): boolean | undefined {
   if ('arn' in selector) return matchesPattern(selector.arn, arn);
   if ('kind' in selector) return matchesPattern(selector.kind, kindId(kind));
   const tags = regionTags?.tags.get(tagIndex(arn));
@@ -98,19 +98,19 @@ export function select(
   const keepsDoubtful = purpose === 'report';
   const allTags = surveys.flatMap(({ tags }) => tags);
   const tagsByPlace = new Map(allTags.map((each) => [`${each.account} ${each.region}`, each]));
-  const subject = (kind: string, each: { arn: string; account: string; region?: string }): Subject => ({
+  const candidate = (kind: string, each: { arn: string; account: string; region?: string }): Candidate => ({
     kind,
     arn: each.arn,
     regionTags: tagsByPlace.get(`${each.account} ${each.region}`),
   });
-  const isExcepted = (each: Subject) => except.some((one) => matches(one, each) ?? !keepsDoubtful);
-  const isSelected = (each: Subject) =>
+  const isExcepted = (each: Candidate) => except.some((one) => matches(one, each) ?? !keepsDoubtful);
+  const isSelected = (each: Candidate) =>
     (only.length === 0 || only.some((one) => matches(one, each) ?? keepsDoubtful)) && !isExcepted(each);
 
-  const data = whole.resources.map((each) => subject(each.kind, each));
-  const allKeys = whole.keys.map((each) => subject('KMS key', each));
-  const roles = surveys.flatMap((survey) => survey.roles).map((each) => subject('IAM role', each));
-  const resources = whole.resources.filter((each) => isSelected(subject(each.kind, each)));
+  const data = whole.resources.map((each) => candidate(each.kind, each));
+  const allKeys = whole.keys.map((each) => candidate('KMS key', each));
+  const roles = surveys.flatMap((survey) => survey.roles).map((each) => candidate('IAM role', each));
+  const resources = whole.resources.filter((each) => isSelected(candidate(each.kind, each)));
   const selected = new Set(resources.map(({ arn }) => arn));
   const leftOut = new Set(data.flatMap(({ arn }) => (selected.has(arn) ? [] : arn)));
   const remainingGaps = () => whole.gaps.filter(({ arn }) => arn === undefined || !leftOut.has(arn));
@@ -146,7 +146,7 @@ export function select(
   return { inventory: { keys, resources, gaps: [...unread.map(tagGap), ...gaps, ...undecided] }, leftOut };
 }
 
-function explainUnmatched(selector: Selector, data: readonly Subject[]): string {
+function explainUnmatched(selector: Selector, data: readonly Candidate[]): string {
   const kinds = 'kind' in selector ? [...new Set(data.map(({ kind }) => kindId(kind)))].sort() : [];
   const hint = kinds.length > 0 ? `. The kinds found are ${kinds.join(', ')}` : '';
   return `${selector.text} matches no resource that was found${hint}`;
