@@ -166,6 +166,20 @@ function rangeOf(cidr: string): (Address & { readonly hostBits: bigint }) | unde
   return hostBits < 0 ? undefined : { version, bits, hostBits: BigInt(hostBits) };
 }
 
+const MAPPED_IPV4 = 0xffffn << 32n;
+
+/**
+ * Returns the prefix length of the IPv4 addresses that a CIDR range contains, or undefined if it has none. A
+ * dual-stack listener sees IPv4 callers at their mapped addresses, so `::/32` contains all of them.
+ */
+export function ipv4PrefixOf(cidr: string): number | undefined {
+  const range = rangeOf(cidr);
+  if (range === undefined) return undefined;
+  const hostBits = Number(range.hostBits);
+  const overlaps = (range.bits ^ MAPPED_IPV4) >> BigInt(Math.max(hostBits, 32)) === 0n;
+  return overlaps ? Math.max(32 - hostBits, 0) : undefined;
+}
+
 /** Null tests whether the key is absent, so its comparison is never used. */
 const isNull: OperatorRow = {
   accepts: (value) => /^(?:true|false)$/i.test(value),

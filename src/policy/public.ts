@@ -9,6 +9,7 @@
  */
 import type { Condition, Statement } from './document.ts';
 import { limitsClaim } from './open-trust.ts';
+import { ipv4PrefixOf } from './operators.ts';
 import { lowerCase } from './pattern.ts';
 
 /** Whether the statement names every caller, or all but some. It ignores the conditions. */
@@ -72,10 +73,8 @@ const IPV6_BITS = 32;
 
 function isNarrow(network: string): boolean {
   const [address = '', bits] = network.split('/');
-  return (
-    isLiteral(network) &&
-    (bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS))
-  );
+  if (!isLiteral(network) || (ipv4PrefixOf(network) ?? IPV4_BITS) < IPV4_BITS) return false;
+  return bits === undefined || Number(bits) >= (address.includes(':') ? IPV6_BITS : IPV4_BITS);
 }
 
 /** The keys that can limit a statement, in lower case, each with the test for a fixed value. */

@@ -113,7 +113,7 @@ test('points that lack content stay recorded after a catch-up, until they are pr
   assert.equal((await record())?.incomplete, undefined);
 });
 
-test('content catches up by itself once what fills the repository is past the retention', async (t) => {
+test('content catches up automatically once what fills the repository is past the retention', async (t) => {
   const { writer, dump, hooks, state, maintain, copies } = await setUp(t);
   hooks.hasSpace = () => copies() < 3;
   await dump();

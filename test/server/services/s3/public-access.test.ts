@@ -142,6 +142,8 @@ describe('a bucket policy', () => {
       [true, { StringEquals: { 'aws:PrincipalAccount': 'anonymous' } }],
       [true, { StringEqualsIgnoreCase: { 'aws:userid': 'Anonymous' } }],
       [true, { StringEquals: { 's3:prefix': 'a' } }],
+      [true, { IpAddress: { 'aws:SourceIp': '::/32' } }],
+      [true, { IpAddress: { 'aws:SourceIp': '::ffff:0:0/96' } }],
       [false, { StringEquals: { 'aws:PrincipalAccount': otherAccount } }],
       [false, { IpAddress: { 'aws:SourceIp': ['10.0.0.0/8', '2001:db8::/32'] } }],
     ];
