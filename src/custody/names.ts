@@ -63,7 +63,9 @@ export const KEPT_BY_PROVIDER = 'may have kept data keys that it received throug
 /** Returns the placeholder party of an outsider. */
 export const outsiderParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
-export const s3RootName = (account: string): string => `s3-root:${account}`;
+/** `root` is the id of a root that a rotation of the seal has added. The account's first has none. */
+export const s3RootName = (account: string, root?: string): string =>
+  root === undefined ? `s3-root:${account}` : `s3-root:${account}/${root}`;
 /** Keys that clients send with their requests for objects of a bucket. */
 export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;
 /** The pseudo-key of a bucket's SSE-C objects. */

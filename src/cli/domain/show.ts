@@ -15,7 +15,7 @@ export function registerShow(domain: Command): void {
   });
 }
 
-function show({ Epoch, CurrentKey, Keys, Rotation }: DomainDescription): void {
+function show({ Epoch, CurrentKey, Keys, Rotation, PendingRenewal }: DomainDescription): void {
   const lines = Keys.map(({ Id, Created, AgeDays }) => {
     const role = Id === CurrentKey ? 'current' : 'until all keys are re-encrypted';
     return `${Id}  made ${Created} (${AgeDays} days ago), ${role}`;
@@ -24,6 +24,7 @@ function show({ Epoch, CurrentKey, Keys, Rotation }: DomainDescription): void {
     ['epoch', String(Epoch)],
     ['domain keys', ...lines],
     ['rotation', ...(Rotation === undefined ? ['none under way'] : rotationLines(Rotation))],
+    ...(PendingRenewal === undefined ? [] : [['renewal', `not complete: ${PendingRenewal}`] as const]),
   ]);
 }
 

@@ -7,6 +7,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { waitForRenewal } from './renewal.ts';
 import { showChanged } from './show.ts';
 
 const POLL_MS = 200;
@@ -44,7 +45,9 @@ async function waitForRotation(data: string): Promise<SealState> {
   );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
     const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
-    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status.SealState;
+    if (status?.SealState.Rotating !== false || status.Endpoint === '') continue;
+    await waitForRenewal(data);
+    return status.SealState;
   }
   throw new Failure(
     'The server has not answered yet. Read its output, and check later with: lockholm seal show',

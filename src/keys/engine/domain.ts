@@ -9,6 +9,7 @@ import {
   sealDomainState,
 } from './domain-state.ts';
 import { newSecret } from './key-handle.ts';
+import type { DomainSecret } from './protocol/binding.ts';
 import { EngineError } from './protocol/messages.ts';
 
 export interface Proposal {
@@ -115,10 +116,16 @@ export class Domain {
     if (this.#formerRoot === undefined || this.state.formerRowKey !== undefined)
       throw new EngineError('refused', 'no rotation of the seal is due');
     const next = this.#withNewDomainKey(0);
-    const keys = {
+    // Every key of the state is listed, so that a new one cannot outlast a rotation by accident.
+    const keys: Required<Pick<DomainState, DomainSecret>> = {
+      keys: next.keys,
+      current: next.current,
       rowKey: newSecret(),
       formerRowKey: next.rowKey,
       sessionKeys: next.sessionKeys.slice(0, 1),
+      // These two decrypt nothing. Stored ids and fingerprints, and the log's signing key, depend on them.
+      materialIdKey: next.materialIdKey,
+      fingerprintKey: next.fingerprintKey,
     };
     return seal(this.#needRoot(), { ...next, ...keys, sealGeneration });
   }

@@ -22,6 +22,7 @@ import { ServiceHost } from '../platform/service/host.ts';
 import type { SharedPlatform } from '../platform/service/platform.ts';
 import { jobsOf } from '../platform/service/subsystem.ts';
 import { startSeal } from '../seal/index.ts';
+import { renewSecrets, retryRenewal } from '../seal/renewal.ts';
 import { cloudHsmService } from '../services/cloudhsm/index.ts';
 import { ec2Service } from '../services/ec2/index.ts';
 import { services } from '../services/index.ts';
@@ -61,11 +62,12 @@ export async function startServices(
     orders: await startOrders({ ...base, archives: base.databaseWatch.archives, host }),
   });
 
+  const subsystems = [...others, ...host.running];
   activation.whileLeading(
     base.jobs.work({
       ...base,
       owner: membership.jobOwner,
-      handlers: jobsOf([...others, ...host.running]),
+      handlers: jobsOf(subsystems),
       isCompared: backup.isCompared,
       beforeRun: base.databaseWatch.catchUp,
       log: (event, facts) => log.warn(event, facts),
@@ -79,6 +81,10 @@ export async function startServices(
   // From here on the server acts on what it reads, so a refused row is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.isNode);
+  // New key material is refused until the backup has started, so the renewal cannot come earlier.
+  const renewal = { ...base, subsystems };
+  if (activation.isActive) await renewSecrets(renewal);
+  activation.whileLeading(retryRenewal(renewal));
   return { ...base, host, others, backups };
 }
 

@@ -32,7 +32,7 @@ export const withDefinitions = (started: StartedSubsystems): readonly RunningSub
 export const serverTables: readonly Table<object>[] = [
   operatorSubsystem,
   ...Object.values(subsystems),
-].flatMap(({ tables }) => tables);
+].flatMap<Table<object>>(({ tables }) => tables);
 
 export const allTables: readonly Table<object>[] = [
   ...serverTables,

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import type { LeaderWork } from '../platform/database/leader.ts';
 import { endedSealTable } from '../platform/database/nodes.ts';
-import { untypedTable } from '../platform/database/table.ts';
+import { defineTable, untypedTable } from '../platform/database/table.ts';
 import type { EventParts } from '../platform/service/server-event.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import type { StartContext } from '../settings/start-context.ts';
@@ -22,6 +22,15 @@ type StartedSeal = SealParts & RotationParts & { readonly clock: Clock };
 
 const CHECK_MS = 3_600_000;
 
+/** The domain state is written without `Rows`. */
+const domainTable = defineTable<object>({
+  ...untypedTable('domain'),
+  secret: {
+    kind: 'domain-state',
+    renewal: { notNeeded: 'The rotation itself replaces its keys: see `proposeSealRotation`.' },
+  },
+});
+
 const operatorOperations = (parts: StartedSeal) => [
   ...sealOperations(parts),
   describeDomain(parts),
@@ -34,8 +43,7 @@ declare module '../platform/service/operator/api.ts' {
 }
 
 export const sealSubsystem: Subsystem<StartedSeal> = {
-  // The domain state is written without `Rows`.
-  tables: [{ ...untypedTable('domain'), secret: 'domain-state' }, endedSealTable],
+  tables: [domainTable, endedSealTable],
   problems: sealProblems,
   jobs: (parts) => ({ [ROTATION_JOB]: rotationJob(parts) }),
   operatorOperations,

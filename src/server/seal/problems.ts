@@ -1,11 +1,23 @@
 /** The problems of the seal. */
 
+import type { Clock } from '../../base/clock.ts';
 import type { CallSeal, SealState } from '../../keys/seal/state.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
+import { findPendingRenewal } from './renewal.ts';
+
+/** How long a renewal may take before it is a problem. */
+const RENEWAL_MS = 5 * 60_000;
 
 export const sealProblems = {
-  read: ({ seal }) => seal({ call: 'describe' }),
+  async read({ seal, rows, clock }) {
+    const state = await seal({ call: 'describe' });
+    // Other problems report a database that cannot be read.
+    const renewal = await findPendingRenewal(rows).catch(() => undefined);
+    const isLate = renewal !== undefined && clock.now() - renewal.time > RENEWAL_MS;
+    return { ...state, lateRenewal: isLate ? renewal.obstacle : undefined };
+  },
   kinds: {
     Sealed: {
       level: 'unready',
@@ -27,5 +39,16 @@ export const sealProblems = {
       detect: (_, state) =>
         listed(state?.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id)),
     },
+    SecretsNotRenewed: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The seal was rotated, but some new data is still under keys that an earlier copy has.',
+      advice:
+        '`lockholm status` names the obstacle. Remove it, and the server completes the renewal within a minute.',
+      detect: (_, state) => state?.lateRenewal,
+    },
   },
-} satisfies Problems<{ readonly seal: CallSeal }, SealState>;
+} satisfies Problems<
+  { readonly seal: CallSeal; readonly rows: Rows; readonly clock: Clock },
+  SealState & { readonly lateRenewal: string | undefined }
+>;

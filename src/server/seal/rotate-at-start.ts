@@ -15,6 +15,7 @@ import type { EventParts } from '../platform/service/server-event.ts';
 import { encodeServerEvent } from '../platform/service/server-event.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { endGeneration } from './fence.ts';
+import { scheduleRenewal } from './renewal.ts';
 import type { SealRotationParts } from './rotation.ts';
 import { hsmFamilies, replaceKeys } from './rotation.ts';
 import { getRotationRecord, recordRotation } from './rotation-record.ts';
@@ -140,7 +141,9 @@ export async function rotateSeal(
       );
     const rows = await open();
     await rotation.requireAlone(rows);
-    await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
+    const time = front.clock.now();
+    await recordRotation(rows, authenticator, sealGeneration, { families: await hsmFamilies(rows), time });
+    await scheduleRenewal(rows, Generation, time);
     await front.dropSealedRows(rows);
   }
   await front.stopLeading();

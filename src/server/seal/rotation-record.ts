@@ -16,6 +16,11 @@ export interface RotationRecord {
    * key.
    */
   readonly families: readonly string[];
+  /**
+   * When the last rotation began, in milliseconds since the epoch. Nothing was served then, so a secret that
+   * was created later has never been under an earlier seal. Version 0.3.0 did not record it.
+   */
+  readonly time?: number;
 }
 
 const rotationTable = settingTable.as<RotationRecord>();
@@ -37,12 +42,12 @@ export async function recordRotation(
   rows: Rows,
   authenticator: RowAuthenticator,
   generation: number,
-  families: readonly string[],
+  rotation: Omit<RotationRecord, 'proofs'>,
 ): Promise<void> {
   const stored = await rows.get(rotationTable, ROW_ID);
   const [mac] = await authenticator.authenticate([proofRow(generation)]);
   const proofs = { ...stored?.value.proofs, [generation]: assertDefined(mac, 'MAC').toBase64() };
-  await rows.commit(rotationTable.upsert(ROW_ID, stored, { proofs, families }));
+  await rows.commit(rotationTable.upsert(ROW_ID, stored, { proofs, ...rotation }));
 }
 
 /** Whether a server with the current row key has rotated its seal. `proofs` is not authenticated. */

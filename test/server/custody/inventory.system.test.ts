@@ -19,7 +19,9 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
     .map(({ parentPath, name }) => relative(folder, join(parentPath, name)));
 
 test('each table names its kind of token as its secret, and only external key stores and HSM machines reuse a kind', () => {
-  const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
+  const named = allTables
+    .filter(({ token }) => token !== 'none')
+    .map(({ secret }) => secret !== 'none' && secret.kind);
   // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is
   // one too.
   assert.deepEqual(

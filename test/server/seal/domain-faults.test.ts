@@ -220,6 +220,7 @@ async function startRotating(at: typeof site) {
   const rotate = (more = {}) =>
     rotateSeal(rotatingSeal, {
       ...front,
+      clock: { now: () => now },
       log: new JsonLog('error', assert.fail),
       rotation: rotationAmongNodes({
         postgres: { now: async () => now },

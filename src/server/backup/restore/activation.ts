@@ -39,6 +39,10 @@ export class Activation {
     this.#parts = parts;
   }
 
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
   /** See `BackupView.mayRemove`. */
   readonly mayRemove = async (): Promise<boolean> => (await this.#backup.promise)?.mayRemove() ?? false;
 
@@ -46,7 +50,10 @@ export class Activation {
   readonly isCompared = async (): Promise<boolean> => (await this.#backup.promise)?.isCompared() ?? false;
 
   /** See `SharedPlatform.onReady`. */
-  readonly onReady = (work: () => void): void => void this.#work.push(work);
+  readonly onReady = (work: () => void): void => {
+    if (this.#isActive) work();
+    else this.#work.push(work);
+  };
 
   /** See `SharedPlatform.whileLeading`. */
   readonly whileLeading = (work: LeaderWork): void => {

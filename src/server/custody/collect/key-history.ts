@@ -18,6 +18,7 @@ import {
   sseS3Name,
 } from '../../../custody/names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
 import type { BackendName } from '../../services/kms/index.ts';
 import {
@@ -78,7 +79,7 @@ export interface MaterialHistory {
 }
 
 export interface KeyHistory {
-  /** The key's ARN, the name of an account's S3 root, or the id of a cluster that is used directly. */
+  /** The key's ARN, the name of an account's S3 roots, oldest first, or the id of a cluster that is used directly. */
   readonly nameInFacts: string;
   readonly account: AccountId;
   readonly name?: KeyName;
@@ -237,14 +238,18 @@ export function customerKeyHistory(bucket: string, account: AccountId): KeyHisto
 export async function s3RootHistory(rows: Rows, account: AccountId): Promise<KeyHistory | undefined> {
   const row = await rows.get(s3RootTable, account);
   if (row === undefined) return undefined;
-  const material: MaterialHistory = {
-    id: s3RootName(account),
-    backend: 'engine',
-    lineage: [],
-    sourceHsms: [],
-    storagePeriods: [{ begin: { time: row.value.created, entry: 'CreateS3Root' } }],
-  };
-  return { nameInFacts: sseS3Name(account), account, materials: [material] };
+  const later = await Array.fromAsync(scanAll(rows, s3RootTable, `${account}/`));
+  later.sort((a, b) => a.value.created - b.value.created);
+  const materials = [row, ...later].map(
+    (root): MaterialHistory => ({
+      id: s3RootName(account, root === row ? undefined : root.value.id),
+      backend: 'engine',
+      lineage: [],
+      sourceHsms: [],
+      storagePeriods: [{ begin: { time: root.value.created, entry: 'CreateS3Root' } }],
+    }),
+  );
+  return { nameInFacts: sseS3Name(account), account, materials };
 }
 
 /**

@@ -154,7 +154,7 @@ async function findEarlier(
   const stored = keyName ? await kmsKeyHistory(rows, keyName) : owner && (await s3RootHistory(rows, owner));
   const key = by === 'customer' ? customerKeyHistory(bucket, account) : stored;
   // Only keys with a single material are recorded without its id.
-  const found = id || key?.materials[0]?.id;
+  const found = by === 's3-root' ? s3RootName(name, id) : id || key?.materials[0]?.id;
   return key && found ? { key, material: found } : undefined;
 }
 
@@ -198,7 +198,7 @@ export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<
 
 function protectionOf({ wrap }: Pick<ObjectRow, 'wrap'>, bucket: string, account: AccountId): ObjectsUnder {
   if (wrap.by === 'customer') return { material: customerKeysName(bucket), key: undefined, objects: 1 };
-  if (wrap.by === 's3-root') return { material: s3RootName(account), key: undefined, objects: 1 };
+  if (wrap.by === 's3-root') return { material: s3RootName(account, wrap.root), key: undefined, objects: 1 };
   return { material: wrap.materialId || wrap.keyArn, key: keyNameOf(wrap.keyArn), objects: 1 };
 }
 

@@ -65,6 +65,9 @@ const bucketLayer = {
   harmless:
     'It opens what a backup in a folder has in clear. The server’s user counts as reading that anyway.',
 };
+const tlsAuthority = {
+  harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.',
+};
 const noSecret = { harmless: 'It has no secret.' };
 
 /** Covers every kind of token, and the member `secret` of every table. */
@@ -76,6 +79,7 @@ export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'import-key': { harmless: 'It opens only wrapped material, which is never stored. No backup has it.' },
   'domain-state': 'seal',
   'bucket-key': noContent,
+  'tls-authority': tlsAuthority,
   // collect/earlier-keys.ts covers the materials that it was under before.
   'data-key': 'key-material',
 };
@@ -149,10 +153,7 @@ export const dataFolderFiles: Files = [
     /^spare-images\//,
     { harmless: 'Opening one needs the recovery key, which counts as being beside the files of its HSMs.' },
   ],
-  [
-    /^tls\//,
-    { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
-  ],
+  [/^tls\//, tlsAuthority],
   [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],

@@ -4,7 +4,7 @@
  */
 export const exposedAfterRotation: readonly (readonly [what: string, remedy: string])[] = [
   ['KMS key material', 'rotate the key, then lockholm key rekey'],
-  ['default S3 keys', 'lockholm key rekey to a new KMS key'],
+  ['the default S3 keys of existing objects', 'lockholm key rekey'],
   ['access keys', 'create new ones, deactivate the old'],
   ['passwords of key stores', 'disconnect, then connect'],
   ['unattended HSM clusters', 'lockholm key rekey to a new cluster'],

@@ -35,7 +35,10 @@ export interface AccessKey {
 export const accessKeyTable = defineTable<AccessKey>({
   name: 'access-key',
   sinceSchema: 9,
-  secret: 'access-key-secret',
+  secret: {
+    kind: 'access-key-secret',
+    renewal: { byOwner: 'Clients have it. Its account creates a new key, and deactivates this one.' },
+  },
   backup: 'sync',
   isDeciding: true,
   // The credentials file has a root access key of the first account.

@@ -67,7 +67,47 @@ export const indexSource = <Owner extends object, Row>(
 ): IndexSource<Row> => ({ table, entries });
 
 /** The kinds of secret that a row can have, always encrypted. */
-export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key';
+export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' | 'tls-authority';
+
+/**
+ * A rotation of the seal rewraps a secret, but an earlier copy of seal and data still has the secret itself.
+ * So each table says how its secret is replaced: docs/internals/decisions/renewal.md.
+ */
+export interface TableSecret {
+  /** The entry of server/custody/records/inventory.ts. An encrypted value has a `data-key`. */
+  readonly kind: RowSecret;
+  readonly renewal: /** The table comes from `defineRenewedTable`. */
+    | 'by-server'
+    /** The reason why the server cannot replace it, and the way in which its owner does. */
+    | { readonly byOwner: string }
+    /** The reason why an earlier copy gains nothing from it. */
+    | { readonly notNeeded: string };
+}
+
+/** The renewal that follows one rotation of the seal. */
+export interface Renewal {
+  /** The generation that the rotation began. A renewed row stores it, so that it is not renewed twice. */
+  readonly sealGeneration: number;
+  /** Whether an earlier seal was stolen. Only then may a renewal cut off clients. */
+  readonly isStolen: boolean;
+}
+
+/** Renews the secrets of a table. `Started` is the state of the table's subsystem. */
+export interface Renewer<Row, Started> {
+  /**
+   * Commits a new secret for new data, and keeps the old one for existing data. It MUST do nothing if the row
+   * has been renewed. After a conflict it is called again, with the row's new state.
+   */
+  renew(row: Stored<Row>, renewal: Renewal, started: Started): Promise<void>;
+  /** Once all rows are renewed, returns the reason why an old secret is still in use, if one is. */
+  findDelay?(started: Started): MaybePromise<string | undefined>;
+}
+
+/** A table as a subsystem lists it. One from `defineRenewedTable` is not accepted without its renewer. */
+export interface ListedTable<Started> extends Table<object> {
+  readonly renewer?: Renewer<object, Started>;
+  readonly withRenewer?: never;
+}
 
 /**
  * No member is optional, so that a table cannot be left out of backups, resets, rotations or the ledger by
@@ -79,11 +119,7 @@ export interface TableDefinition<Row> {
    * The first schema version that has the table. A Lockholm that knows only older ones refuses the database.
    */
   readonly sinceSchema: number;
-  /**
-   * The entry of server/custody/records/inventory.ts for the secret in each row. An encrypted value has a
-   * `data-key`.
-   */
-  readonly secret: RowSecret | 'none';
+  readonly secret: TableSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';
   /**
@@ -136,13 +172,33 @@ export interface FileRef {
   readonly sha256?: string;
 }
 
+type NotRenewed = { readonly secret: 'none' | { readonly renewal: object } };
+
 /** Defines a table. Put the definition beside its row type. */
-export function defineTable<Row extends object>(definition: TableDefinition<Row>): Table<Row> {
+export const defineTable = <Row extends object>(definition: TableDefinition<Row> & NotRenewed): Table<Row> =>
+  tableOf(definition);
+
+/**
+ * Defines a table whose secret the server renews. The code for that needs the running subsystem, so it is
+ * added where the subsystem lists the table.
+ */
+export function defineRenewedTable<Row extends object>(
+  definition: TableDefinition<Row> & { readonly secret: { readonly renewal: 'by-server' } },
+) {
+  const table = tableOf<Row>(definition);
+  const withRenewer = <Started>(renewer: Renewer<Row, Started>): ListedTable<Started> => ({
+    ...table,
+    renewer,
+  });
+  return { ...table, withRenewer };
+}
+
+function tableOf<Row extends object>(definition: TableDefinition<Row>): Table<Row> {
   const { name: table, charges } = definition;
   const upsert: Table<Row>['upsert'] = (id, read, value) => ({ put: [{ table, charges, id, read, value }] });
   return {
     ...definition,
-    as: <Other extends object>() => defineTable<Other>(definition as TableDefinition<object>),
+    as: <Other extends object>() => tableOf<Other>(definition as TableDefinition<object>),
     insert: (id, value) => upsert(id, undefined, value),
     update: (read, value) => upsert(read.id, read, value),
     upsert,
@@ -158,7 +214,7 @@ export const defineIndex = <Row extends object>(
   definition: IndexDefinition<Row> & IndexCharges<Row>,
 ): Index<Row> => ({
   ...definition,
-  ...defineTable<Row>(definition),
+  ...tableOf<Row>(definition),
   deleteWith: (owner, ...ids) =>
     joinChanges(owner, {
       delete: ids.map((id) => ({ table: definition.name, charges: 'none', id, read: 'index-entry' })),
@@ -169,8 +225,8 @@ export const defineIndex = <Row extends object>(
  * Returns a table for code that does not interpret its rows. It has the properties of the server's own
  * records.
  */
-export const untypedTable = (name: TableName): Table<object> =>
-  defineTable({
+export const untypedTable = (name: TableName): Table<object> & { readonly secret: 'none' } => ({
+  ...tableOf({
     name,
     sinceSchema: 9,
     secret: 'none',
@@ -180,11 +236,19 @@ export const untypedTable = (name: TableName): Table<object> =>
     token: 'none',
     files: 'none',
     charges: 'none',
-  });
+  }),
+  secret: 'none',
+});
 
 /** Single records of the server, each with an id and a row type of its own. */
 export const settingTable = defineTable<object>({
   ...untypedTable('setting'),
+  secret: {
+    kind: 'tls-authority',
+    renewal: {
+      byOwner: 'Every client trusts this authority. The operator replaces it, and hands out the new one.',
+    },
+  },
   // These change often, and an old one is harmless: it causes a wait.
   isDeciding: { except: ['clock-guard', 'init-lock'] },
 });

@@ -5,7 +5,7 @@
  * optional, so an omission is a type error.
  */
 
-import type { Table } from '../database/table.ts';
+import type { ListedTable } from '../database/table.ts';
 import type { JobHandler } from '../jobs/job-runner.ts';
 import type { OperatorOperation } from './operator/operation.ts';
 import type { Problems } from './problems.ts';
@@ -16,7 +16,7 @@ import type { Problems } from './problems.ts';
  */
 export interface Subsystem<Started = unknown> {
   /** The server refuses to write to a table that is not listed. */
-  readonly tables: readonly Table<object>[];
+  readonly tables: readonly ListedTable<Started>[];
   readonly problems: Problems<Started> | 'none';
   /** Returns the handlers of durable jobs, by kind (server/platform/jobs/job-record.ts). */
   jobs(started: Started): Readonly<Record<string, JobHandler>>;

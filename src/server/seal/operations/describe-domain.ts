@@ -2,6 +2,7 @@ import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../
 import { DAY_MS } from '../../../base/clock.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
+import { findPendingRenewal } from '../renewal.ts';
 import type { DomainOperationParts } from './rotate-domain-key.ts';
 
 export type DomainDescription = ValueOf<typeof output>;
@@ -16,8 +17,10 @@ const output = structure(
     Keys: listOf(key),
     /** Set while a rotation is running. */
     Rotation: rotation,
+    /** Set until the secrets are renewed after a rotation of the seal: what the renewal is waiting for. */
+    PendingRenewal: text,
   },
-  ['Rotation'],
+  ['Rotation', 'PendingRenewal'],
 );
 
 /** Returns the epoch, the ids and ages of the domain keys, and the progress of a running rotation. */
@@ -30,6 +33,7 @@ export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
     audit: [],
     async run() {
       const status = await rotationStatus(rows);
+      const renewal = await findPendingRenewal(rows);
       const { epoch, currentKey, keys } = await domain.settled();
       return {
         Epoch: epoch,
@@ -40,6 +44,7 @@ export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
           AgeDays: Math.max(0, Math.floor((clock.now() - created) / DAY_MS)),
         })),
         ...(status === undefined ? {} : { Rotation: shown(status) }),
+        ...(renewal && { PendingRenewal: renewal.obstacle }),
       };
     },
   });

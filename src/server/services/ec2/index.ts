@@ -12,6 +12,7 @@ import { unsupported } from './errors.ts';
 import { volumeJobs } from './jobs.ts';
 import * as operations from './operations/index.ts';
 import { ec2Problems } from './problems.ts';
+import { connectionKeyRenewer } from './renewal.ts';
 import { snapshotResource, volumeResource } from './resources.ts';
 import {
   defaultsTable,
@@ -46,7 +47,15 @@ export const ec2Service = defineService({
     unavailable: 'Unavailable',
     unsupported,
   },
-  tables: [volumeTable, snapshotTable, shareTable, deviceTable, slotTable, requestTable, defaultsTable],
+  tables: [
+    volumeTable.withRenewer(connectionKeyRenewer),
+    snapshotTable,
+    shareTable,
+    deviceTable,
+    slotTable,
+    requestTable,
+    defaultsTable,
+  ],
   resources: [volumeResource, snapshotResource],
   operations: Object.values(operations),
   effects,

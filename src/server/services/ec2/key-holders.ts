@@ -6,6 +6,9 @@
 import { deriveBlocks } from '../../../base/crypto/kdf.ts';
 import type { Attachment } from './tables.ts';
 
+/** Takes the place of a number that was revoked before any principal got its key. */
+const NO_HOLDER = '';
+
 /** Returns the numbers of the keys that are not revoked. */
 export const validKeys = ({ keyHolders, revoked = [] }: Attachment): readonly number[] =>
   [...keyHolders.keys()].filter((number) => !revoked.includes(number));
@@ -20,8 +23,26 @@ export const keyNumberOf = (attachment: Attachment, arn: string): number | undef
 export const holdersOf = (attachment: Attachment | undefined): readonly string[] => {
   if (attachment === undefined) return [];
   const numbers = [...validKeys(attachment), ...(attachment.revoking ?? [])];
-  return [...new Set(attachment.keyHolders.filter((_, number) => numbers.includes(number)))];
+  const holders = attachment.keyHolders.filter(
+    (arn, number) => arn !== NO_HOLDER && numbers.includes(number),
+  );
+  return [...new Set(holders)];
 };
+
+/**
+ * Revokes all keys, and the next number too: the host may have its key from a call that failed to commit.
+ */
+export function withAllKeysRevoked(attachment: Attachment): Attachment {
+  const { revoked = [], revoking = [] } = attachment;
+  const keyHolders = [...attachment.keyHolders, NO_HOLDER];
+  const numbers = validKeys({ ...attachment, keyHolders });
+  return {
+    ...attachment,
+    keyHolders,
+    revoked: [...revoked, ...numbers],
+    revoking: [...revoking, ...numbers],
+  };
+}
 
 /** Returns the name under which the holder of a key connects in TLS. */
 export const identityOf = ({ id }: Attachment, number: number): string => `${id}-${number}`;

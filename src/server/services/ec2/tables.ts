@@ -2,7 +2,7 @@
 
 import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';
-import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
+import { defineIndex, defineRenewedTable, defineTable, indexSource } from '../../platform/database/table.ts';
 
 export const GIB = 2 ** 30;
 
@@ -81,6 +81,8 @@ export interface Attachment {
   readonly revoked?: readonly number[];
   /** Those of `revoked` that the volume host may still accept. */
   readonly revoking?: readonly number[];
+  /** The generation of the seal for which the salt was replaced after a theft. */
+  readonly sealGeneration?: number;
 }
 
 /** These values are stored and reported, but do not change how fast a volume is. */
@@ -130,7 +132,6 @@ const common = {
  */
 const image = {
   ...common,
-  secret: 'data-key',
   files: { of: () => [] },
   charges: {
     of: ({ value: { account, size } }: { readonly value: ImageRecord }) => ({
@@ -141,9 +142,21 @@ const image = {
 } as const;
 
 /** Ids are `<account>/<region>/<volume id>`. */
-export const volumeTable = defineTable<VolumeRecord>({ ...image, name: 'volume' });
+export const volumeTable = defineRenewedTable<VolumeRecord>({
+  ...image,
+  name: 'volume',
+  // This applies to the connection keys. The data key is replaced like that of a snapshot.
+  secret: { kind: 'data-key', renewal: 'by-server' },
+});
 /** Ids are `<account>/<region>/<snapshot id>`. */
-export const snapshotTable = defineTable<SnapshotRecord>({ ...image, name: 'snapshot' });
+export const snapshotTable = defineTable<SnapshotRecord>({
+  ...image,
+  name: 'snapshot',
+  secret: {
+    kind: 'data-key',
+    renewal: { byOwner: 'Images share blocks under it. Its account copies the snapshot to another KMS key.' },
+  },
+});
 
 /** The snapshots that are shared with an account. Ids are `<that account>/<region>/<snapshot id>`. */
 export const shareTable = defineIndex<{ readonly owner: AccountRegion['account'] }>({

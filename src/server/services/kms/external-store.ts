@@ -46,7 +46,10 @@ export const proxyCredentialBinding = ({ account, region, id }: StoreName): Bind
 export const externalStoreTable = defineTable<ExternalStoreRecord>({
   name: 'external-key-store',
   sinceSchema: 9,
-  secret: 'store-credential',
+  secret: {
+    kind: 'store-credential',
+    renewal: { byOwner: 'The proxy issues it. Its account calls UpdateCustomKeyStore with a new one.' },
+  },
   backup: 'sync',
   isDeciding: true,
   onReset: 'keep',

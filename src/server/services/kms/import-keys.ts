@@ -36,7 +36,10 @@ export interface ImportKeyRow extends Wrapping {
 export const importKeyTable = defineTable<ImportKeyRow>({
   name: 'import-key',
   sinceSchema: 9,
-  secret: 'import-key',
+  secret: {
+    kind: 'import-key',
+    renewal: { notNeeded: 'A rotation of the seal ends all import tokens, so no import uses it again.' },
+  },
   backup: 'never',
   isDeciding: false,
   onReset: 'clear',

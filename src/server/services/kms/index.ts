@@ -19,6 +19,7 @@ import * as operations from './operations/index.ts';
 import { findAliases } from './operator/find-aliases.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
 import { kmsProblems } from './problems.ts';
+import { managedKeyRenewer } from './renewal.ts';
 import { keyResource } from './resources.ts';
 import { kmsJobs, startKms } from './start.ts';
 
@@ -47,7 +48,7 @@ export const kmsService = defineService({
   },
   tables: [
     keyTable,
-    materialTable,
+    materialTable.withRenewer(managedKeyRenewer),
     importKeyTable,
     aliasTable,
     aliasesByKey,

@@ -122,7 +122,10 @@ export interface CredentialRow {
 export const credentialTable = defineTable<CredentialRow>({
   name: 'store-credential',
   sinceSchema: 9,
-  secret: 'store-credential',
+  secret: {
+    kind: 'store-credential',
+    renewal: { byOwner: 'A change interrupts the store’s keys. Its account disconnects and connects it.' },
+  },
   backup: 'sync',
   isDeciding: true,
   onReset: 'keep',

@@ -24,6 +24,8 @@ export interface Material {
   readonly state: 'CURRENT' | 'NON_CURRENT' | 'PENDING_ROTATION';
   /** Absent on the first material, and on one that is pending rotation. */
   readonly rotation?: { readonly type: 'AUTOMATIC' | 'ON_DEMAND'; readonly date: number };
+  /** Present if a rotation of the seal created it: the generation that the rotation began. */
+  readonly sealGeneration?: number;
   /** Present if and only if the key's origin is EXTERNAL. */
   readonly imported?: ImportedMaterial;
 }

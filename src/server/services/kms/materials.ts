@@ -10,7 +10,7 @@ import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';
 import { encodeName, SCHEME_EXTERNAL, SCHEME_HSM } from '../../../keys/engine/protocol/ciphertext.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
-import { defineTable } from '../../platform/database/table.ts';
+import { defineRenewedTable } from '../../platform/database/table.ts';
 import type { BackupView } from '../../platform/service/platform.ts';
 import type { ExternalMaterial, HsmMaterial, MaterialHandle, TokenMaterial } from './backend.ts';
 import { materialBinding } from './backends/engine.ts';
@@ -23,10 +23,11 @@ export interface MaterialRow {
 }
 
 /** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
-export const materialTable = defineTable<MaterialRow>({
+export const materialTable = defineRenewedTable<MaterialRow>({
   name: 'material',
   sinceSchema: 9,
-  secret: 'key-material',
+  // This applies to AWS managed keys. An account rotates its other keys itself.
+  secret: { kind: 'key-material', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
   onReset: 'clear',
@@ -70,6 +71,11 @@ export class Materials {
   current(key: KeyRecord): MaybePromise<MaterialHandle> {
     const found = this.find(key, this.#usableId(key));
     return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);
+  }
+
+  /** Whether any new material is waiting for the backup. */
+  get isAnyWithheld(): boolean {
+    return this.#withheld() !== undefined;
   }
 
   /** Returns undefined if the key has no such material, or it was destroyed. */

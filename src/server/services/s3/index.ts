@@ -18,6 +18,7 @@ import { operationTable } from './operation-table.ts';
 import { claimStorage } from './operator/claim-storage.ts';
 import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
 import { s3Problems } from './problems.ts';
+import { bucketKeyRenewer, rootRenewer } from './renewal.ts';
 import { S3Protocol } from './requests/protocol.ts';
 import { bucketResource } from './resources.ts';
 import { content, startS3 } from './start.ts';
@@ -43,8 +44,8 @@ export const s3Service = defineService({
   signatures: { path: 'encoded-once', presigned: true, regionNames },
   errors: { ...commonFaults, quota: 'QuotaExceeded', unsupported: notImplemented },
   tables: [
-    s3RootTable,
-    bucketTable,
+    s3RootTable.withRenewer(rootRenewer),
+    bucketTable.withRenewer(bucketKeyRenewer),
     bucketsByAccount,
     accountBlockTable,
     objectTable,

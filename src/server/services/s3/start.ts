@@ -172,7 +172,7 @@ export async function startS3(platform: Platform) {
     takesSignatureV2,
     anonymousRequests,
   };
-  return { s3, place, check, partsOf, upkeep };
+  return { s3, roots, place, check, partsOf, upkeep };
 }
 
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {

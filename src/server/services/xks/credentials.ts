@@ -37,7 +37,10 @@ const bindingOf = (accessKeyId: string, { account }: ProxyName): Binding => ({
 export const credentialTable = defineTable<ProxyCredential>({
   name: 'xks-credential',
   sinceSchema: 9,
-  secret: 'access-key-secret',
+  secret: {
+    kind: 'access-key-secret',
+    renewal: { byOwner: 'AWS has it. Its account creates a new credential, and deletes this one.' },
+  },
   backup: 'sync',
   isDeciding: true,
   onReset: 'clear',

@@ -178,7 +178,7 @@ for (const vector of vectors.partLists) {
       assert.throws(() => openPartHead(objectKey, binding, base64(sealed)), { code: 'altered' });
     }
     await writeFile(folder.path('list'), hex(vector.file));
-    const listKey = new BucketKey(hex(vector.bucketKey)).partsKey(binding);
+    const listKey = new BucketKey(hex(vector.bucketKey)).partsKey(binding, 0);
     const size = Buffer.byteLength(vector.list);
     const list = parsePartList(await read(folder.path('list'), listKey, size, { binding }), binding);
     assert.equal(encodePartList(list).toString(), vector.list);

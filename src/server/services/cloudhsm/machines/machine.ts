@@ -82,7 +82,10 @@ export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>
 export const tenantMachineTable = defineTable<TenantMachine>({
   name: 'hsm-machine',
   sinceSchema: 13,
-  secret: 'store-credential',
+  secret: {
+    kind: 'store-credential',
+    renewal: { byOwner: 'The tenant’s machine generates it, and registers a new one.' },
+  },
   backup: 'sync',
   isDeciding: true,
   onReset: 'keep',

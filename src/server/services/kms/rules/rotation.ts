@@ -60,6 +60,7 @@ export async function rotateMaterial(
   stored: StoredKey,
   type: 'AUTOMATIC' | 'ON_DEMAND',
   when: When,
+  cause: Pick<Material, 'sealGeneration'> = {},
 ): Promise<{ readonly key: KeyRecord; readonly change: RowsChange }> {
   const key = stored.value;
   const made = await kms.generator.create(key);
@@ -69,6 +70,7 @@ export async function rotateMaterial(
     created: when.time,
     state: 'CURRENT',
     rotation: { type, date: when.time },
+    ...cause,
   };
   const changed = {
     materials: [...previous, current],

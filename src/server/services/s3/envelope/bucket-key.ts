@@ -1,7 +1,11 @@
 /**
  * The bucket key, a data key under the account's S3 root. It seals the metadata that listings and HeadObject
  * must return without the object key (docs/internals/formats/stored-object.md, "Head").
+ *
+ * Each rotation of the seal adds a key. They are numbered from 0, and the newest seals all new heads. A head
+ * under a later key begins with MARKER and that key's number.
  */
+import { assertDefined } from '../../../../base/ids.ts';
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { encodeObjectBinding, type ObjectBinding } from './binding.ts';
 import { derive } from './derive.ts';
@@ -12,6 +16,9 @@ import { ObjectKey } from './object-key.ts';
 
 const HEAD = 'lockholm/object-head/1';
 const PARTS = 'lockholm/object-parts/1';
+/** A head under key 0 is only ciphertext, which begins with these 96 bits with negligible probability. */
+const MARKER = Buffer.from('LHBUCKETKEY1');
+const PREFIX_SIZE = MARKER.length + 4;
 
 export interface ObjectHead {
   /** The algorithm and type of the object's checksum. Absent if it has none. */
@@ -31,31 +38,53 @@ export interface ObjectHead {
 
 /** Seals and opens the heads of a bucket's objects. */
 export class BucketKey {
-  readonly #bytes: Buffer;
+  readonly #keys: readonly Buffer[];
 
-  /** Copies the bytes, so the caller can erase its own. */
-  constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes);
+  /** Takes the keys oldest first. It copies the bytes, so the caller can erase its own. */
+  constructor(...keys: readonly Uint8Array[]) {
+    this.#keys = keys.map((bytes) => Buffer.from(bytes));
+  }
+
+  /** The number of the key for new heads and part lists. */
+  get newest(): number {
+    return this.#keys.length - 1;
+  }
+
+  /** Returns the number of the key that a sealed head is under. */
+  numberOf(sealed: Buffer): number {
+    const hasPrefix = sealed.length >= PREFIX_SIZE && MARKER.compare(sealed, 0, MARKER.length) === 0;
+    return hasPrefix ? sealed.readUInt32BE(MARKER.length) : 0;
   }
 
   /** Encrypts a head. The nonce is fixed, so a generation MUST NOT be used for more than one head. */
   sealHead(binding: ObjectBinding, head: ObjectHead): Buffer {
-    const key = derive(this.#bytes, HEAD, binding.generation);
+    const key = derive(assertDefined(this.#keys.at(-1), 'bucket key'), HEAD, binding.generation);
     const sealed = seal(key, encodeObjectBinding(binding), Buffer.from(canonicalJson(head)));
     key.fill(0);
-    return sealed;
+    if (this.newest === 0) return sealed;
+    const prefix = Buffer.concat([MARKER], PREFIX_SIZE);
+    prefix.writeUInt32BE(this.newest, MARKER.length);
+    return Buffer.concat([prefix, sealed]);
   }
 
-  /** Derives the key of the part list of that generation. The caller erases it. */
-  partsKey({ generation }: ObjectBinding): ObjectKey {
-    return ObjectKey.fromDerived(derive(this.#bytes, PARTS, generation));
+  /** Derives the key of that generation's part list from the key with this number. The caller erases it. */
+  partsKey(binding: ObjectBinding, number: number): ObjectKey {
+    return ObjectKey.fromDerived(derive(this.#keyFor(binding, number), PARTS, binding.generation));
   }
 
-  openHead(binding: ObjectBinding, sealed: Uint8Array): ObjectHead {
-    const key = derive(this.#bytes, HEAD, binding.generation);
-    const head = open(key, FIXED_NONCE, encodeObjectBinding(binding), sealed);
+  openHead(binding: ObjectBinding, sealed: Buffer): ObjectHead {
+    const number = this.numberOf(sealed);
+    const key = derive(this.#keyFor(binding, number), HEAD, binding.generation);
+    const ciphertext = number === 0 ? sealed : sealed.subarray(PREFIX_SIZE);
+    const head = open(key, FIXED_NONCE, encodeObjectBinding(binding), ciphertext);
     key.fill(0);
     if (head === undefined) throw altered(binding.generation, 'its head in the index is not authentic');
     return JSON.parse(head.toString('utf8')) as ObjectHead;
+  }
+
+  #keyFor({ generation }: ObjectBinding, number: number): Buffer {
+    const key = this.#keys[number];
+    if (key === undefined) throw altered(generation, 'its bucket does not have the key that it names');
+    return key;
   }
 }

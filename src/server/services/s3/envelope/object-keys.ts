@@ -18,6 +18,16 @@ interface RootWrap {
   readonly objectKey: string;
   /** Set if the encryption context of the data key has the bucket's ARN instead of the object's. */
   readonly of?: 'bucket';
+  /** The id of the root. Absent for the account's first. */
+  readonly root?: string;
+}
+
+/** The wrapped keys of a bucket, in base64. */
+export interface WrappedBucketKeys {
+  /** The first key. It never changes, and so also tells a bucket from an earlier one of the same name. */
+  readonly key: string;
+  /** The keys that rotations of the seal have added, oldest first, each with the generation that began. */
+  readonly laterKeys?: readonly { readonly key: string; readonly sealGeneration: number }[];
 }
 
 /** A wrapped object key as it is stored. `dataKey` and `objectKey` are ciphertexts in base64. */
@@ -58,6 +68,7 @@ export const openByCustomer = (
 ): ObjectKey | undefined => ObjectKey.unwrap(customerKey, Buffer.from(objectKey, 'base64'), binding);
 
 const BUCKET_KEY_BYTES = 1536;
+const LATER_KEY_BYTES = 128;
 
 /** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
 export class ObjectKeys {
@@ -65,8 +76,11 @@ export class ObjectKeys {
   readonly #kms: DataKeys;
   readonly #shared = new SharedDataKeys();
   readonly #unwrapping = new Map<string, PromiseWithResolvers<Uint8Array>[]>();
-  /** Keyed by the wrapped key. */
-  readonly #bucketKeys = new LruCache<BucketKey>({ bytes: 2 * MIB, sizeOf: () => BUCKET_KEY_BYTES });
+  /** Keyed by the bucket's first wrapped key. */
+  readonly #bucketKeys = new LruCache<BucketKey>({
+    bytes: 2 * MIB,
+    sizeOf: ({ newest }) => BUCKET_KEY_BYTES + newest * LATER_KEY_BYTES,
+  });
 
   constructor(roots: S3Roots, kms: DataKeys) {
     this.#roots = roots;
@@ -92,9 +106,14 @@ export class ObjectKeys {
     context: EncryptionContext,
   ): Promise<RootWrap> {
     const make = () => this.#roots.generate(account, context);
-    const { plaintext, wrapped } = await this.#shared.get(account, binding.bucket, make);
+    const { plaintext, wrapped, root } = await this.#shared.get(account, binding.bucket, make);
     const objectKey = base64(key.wrap(plaintext, binding));
-    return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket' };
+    return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket', ...(root !== undefined && { root }) };
+  }
+
+  /** Returns the member `root` that a new wrap under the account's S3 root gets. */
+  currentRoot(account: AccountId): Promise<string | undefined> {
+    return this.#roots.current(account);
   }
 
   /** Wraps an object key under a new data key from KMS. */
@@ -132,14 +151,21 @@ export class ObjectKeys {
   /** Generates the key of a new bucket and returns it wrapped, in base64. */
   async createBucketKey(account: AccountId, context: EncryptionContext): Promise<string> {
     const { plaintext, wrapped } = await this.#roots.generate(account, context);
-    this.#cache(base64(wrapped), plaintext);
+    this.#cache(base64(wrapped), [plaintext]);
     return base64(wrapped);
   }
 
-  async bucketKey(account: AccountId, wrapped: string, context: EncryptionContext): Promise<BucketKey> {
-    const known = this.#bucketKeys.get(wrapped);
-    if (known !== undefined) return known;
-    return this.#cache(wrapped, await this.#roots.unwrap(account, Buffer.from(wrapped, 'base64'), context));
+  async bucketKey(
+    account: AccountId,
+    bucket: WrappedBucketKeys,
+    context: EncryptionContext,
+  ): Promise<BucketKey> {
+    const known = this.#bucketKeys.get(bucket.key);
+    if (known !== undefined && known.newest >= (bucket.laterKeys?.length ?? 0)) return known;
+    const unwrapping = [bucket, ...(bucket.laterKeys ?? [])].map(({ key }) =>
+      this.#roots.unwrap(account, Buffer.from(key, 'base64'), context),
+    );
+    return this.#cache(bucket.key, await Promise.all(unwrapping));
   }
 
   /** Whether the bucket key is in the cache. */
@@ -180,9 +206,9 @@ export class ObjectKeys {
     return own.promise;
   }
 
-  #cache(wrapped: string, plaintext: Uint8Array): BucketKey {
-    const key = new BucketKey(plaintext);
-    plaintext.fill(0);
+  #cache(wrapped: string, plaintexts: readonly Uint8Array[]): BucketKey {
+    const key = new BucketKey(...plaintexts);
+    for (const plaintext of plaintexts) plaintext.fill(0);
     this.#bucketKeys.set(wrapped, key);
     return key;
   }

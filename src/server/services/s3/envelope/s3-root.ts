@@ -1,38 +1,44 @@
 /**
- * The S3 root key of an account. It is created on first use and stored as a token that only an engine opens.
+ * The S3 root keys of an account, stored as tokens that only an engine opens. The first is created on first
+ * use. Each rotation of the seal adds one, which is then used for new data keys.
  */
 
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { type AccountId, assertDefined, newKeyId, PARTITION, parseAccountId } from '../../../../base/ids.ts';
+import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
 import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
 import { ignoreConflict } from '../../../platform/database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
-import { defineTable } from '../../../platform/database/table.ts';
+import { defineRenewedTable, joinChanges } from '../../../platform/database/table.ts';
 
-/** A row of the table `s3-root`, whose id is the account. */
 export interface S3Root {
   readonly id: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
   /** Base64. */
   readonly token: string;
+  /** In the row of the first root: the newest of the later ones, and the generation that it was made for. */
+  readonly current?: { readonly id: string; readonly sealGeneration: number };
 }
 
-/** The token of an account's S3 root: `<account>`. */
-export const s3RootTable = defineTable<S3Root>({
+/** The first root of an account has the id `<account>`, and later ones `<account>/<root id>`. */
+export const s3RootTable = defineRenewedTable<S3Root>({
   name: 's3-root',
   sinceSchema: 9,
-  secret: 's3-root',
+  secret: { kind: 's3-root', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
   // Data keys that are encrypted under a root may still be in memory.
   onReset: 'keep',
-  token: { binding: ({ id, value }) => s3RootBinding(id, value) },
+  token: { binding: ({ id, value }) => s3RootBinding(accountOfRoot(id), value) },
   files: 'none',
   charges: toAccountOfId,
 });
+
+export const accountOfRoot = (rowId: string): AccountId =>
+  assertDefined(parseAccountId(rowId.split('/', 1)[0] ?? ''), 'account');
 
 /** Returns the binding of the root's token. One root serves all Regions. */
 export const s3RootBinding = (account: string, { id }: Pick<S3Root, 'id'>): Binding => ({
@@ -58,6 +64,8 @@ export interface S3RootParts {
 export interface WrappedDataKey {
   readonly plaintext: Uint8Array;
   readonly wrapped: Uint8Array;
+  /** The id of its root. Undefined for the account's first. */
+  readonly root: string | undefined;
 }
 
 /** Has the engine generate and unwrap data keys under the S3 roots of accounts. */
@@ -69,53 +77,77 @@ export class S3Roots {
     this.#parts = parts;
   }
 
-  /** Generates a 32-byte data key, which the caller erases. */
+  /** Generates a 32-byte data key under the current root. The caller erases it. */
   async generate(account: AccountId, context: EncryptionContext): Promise<WrappedDataKey> {
-    const root = this.#peek(account) ?? (await this.#get(account)) ?? (await this.#create(account));
-    const { binding, token } = this.#encoded.getOrInsertComputed(root, bound);
-    return this.#parts.engine.call('generateS3DataKey', {
-      binding,
-      token,
-      context: canonicalContext(context),
-    });
+    const first = (await this.#find(account)) ?? (await this.#createFirst(account));
+    const root = first.value.current?.id;
+    const stored = root === undefined ? first : await this.#find(`${account}/${root}`);
+    const { binding, token } = this.#encoded.getOrInsertComputed(assertDefined(stored, 'S3 root'), bound);
+    const request = { binding, token, context: canonicalContext(context) };
+    return { ...(await this.#parts.engine.call('generateS3DataKey', request)), root };
   }
 
   /**
    * Decrypts a data key, which the caller erases. Rejects if it belongs to another account, bucket or object.
    */
   async unwrap(account: AccountId, wrapped: Uint8Array, context: EncryptionContext): Promise<Uint8Array> {
-    const root = assertDefined(
-      this.#peek(account) ?? (await this.#get(account)),
-      'account without an S3 root',
-    );
+    const first = assertDefined(await this.#find(account), 'account without an S3 root');
+    const id = first.value.current === undefined ? first.value.id : rootIdOf(wrapped);
+    // If the account has no such root, the engine refuses the data key like any other damaged one.
+    const root = id === first.value.id ? first : ((await this.#find(`${account}/${id}`)) ?? first);
     const { binding, token } = this.#encoded.getOrInsertComputed(root, bound);
     const request = { binding, token, wrapped, context: canonicalContext(context) };
     return (await this.#parts.engine.call('unwrapS3DataKey', request)).plaintext;
   }
 
-  #peek(account: AccountId): Stored<S3Root> | undefined {
-    return this.#parts.rows.peek(s3RootTable, account);
+  /** Returns the id of the root for new data keys, or undefined if that is the account's first. */
+  async current(account: AccountId): Promise<string | undefined> {
+    return (await this.#find(account))?.value.current?.id;
   }
 
-  #get(account: AccountId): Promise<Stored<S3Root> | undefined> {
-    return this.#parts.rows.get(s3RootTable, account);
+  /** Adds a root and makes it the current one, unless that was done for this generation of the seal. */
+  async renew(account: AccountId, sealGeneration: number): Promise<void> {
+    const first = await this.#find(account);
+    if (first === undefined || first.value.current?.sealGeneration === sealGeneration) return;
+    const root = await this.#newRoot(account);
+    const change = joinChanges(
+      s3RootTable.insert(`${account}/${root.id}`, root),
+      s3RootTable.update(first, { ...first.value, current: { id: root.id, sealGeneration } }),
+    );
+    await this.#parts.commitRoot(account, root, change);
   }
 
-  async #create(account: AccountId): Promise<Stored<S3Root>> {
-    const { engine, commitRoot, now } = this.#parts;
+  #find(rowId: string): MaybePromise<Stored<S3Root> | undefined> {
+    const { rows } = this.#parts;
+    return rows.peek(s3RootTable, rowId) ?? rows.get(s3RootTable, rowId);
+  }
+
+  async #createFirst(account: AccountId): Promise<Stored<S3Root>> {
+    const root = await this.#newRoot(account);
+    // A conflict means that a concurrent call created the root.
+    await this.#parts.commitRoot(account, root, s3RootTable.insert(account, root)).catch(ignoreConflict);
+    return assertDefined(await this.#find(account), 'S3 root');
+  }
+
+  async #newRoot(account: AccountId): Promise<S3Root> {
+    const { engine, now } = this.#parts;
     const id = newKeyId();
     const { token } = await engine.call('createS3Root', {
       binding: encodeBinding(s3RootBinding(account, { id })),
     });
-    const root: S3Root = { id, created: now(), token: Buffer.from(token).toString('base64') };
-    // A conflict means that a concurrent call created the root.
-    await commitRoot(account, root, s3RootTable.insert(account, root)).catch(ignoreConflict);
-    return assertDefined(await this.#get(account), 'S3 root');
+    return { id, created: now(), token: Buffer.from(token).toString('base64') };
   }
 }
 
+/** A wrapped data key has the 16 bytes of its root's UUID after the byte of its scheme. */
+const rootIdOf = (wrapped: Uint8Array): string =>
+  wrapped
+    .subarray(1, 17)
+    .toHex()
+    .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+
 /** The bytes are kept as long as the row, so they are copied out of Node's pool. */
 const bound = ({ id, value }: Stored<S3Root>) => ({
-  binding: new Uint8Array(encodeBinding(s3RootBinding(assertDefined(parseAccountId(id), 'account'), value))),
+  binding: new Uint8Array(encodeBinding(s3RootBinding(accountOfRoot(id), value))),
   token: new Uint8Array(Buffer.from(value.token, 'base64')),
 });

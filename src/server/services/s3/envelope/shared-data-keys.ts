@@ -8,7 +8,7 @@ import type { WrappedDataKey } from './s3-root.ts';
 /** How long a data key stays in memory. */
 const LIFE_MS = 1000;
 
-export interface SharedDataKey {
+export interface SharedDataKey extends Pick<WrappedDataKey, 'root'> {
   /** A timer erases it, so it MUST be used before yielding to the event loop. */
   readonly plaintext: Uint8Array;
   /** Base64. */
@@ -35,7 +35,7 @@ export class SharedDataKeys {
   }
 
   async #generate(name: string, generate: () => Promise<WrappedDataKey>): Promise<SharedDataKey> {
-    const { plaintext: made, wrapped } = await generate();
+    const { plaintext: made, wrapped, root } = await generate();
     const plaintext = Buffer.from(made);
     made.fill(0);
     const forget = () => {
@@ -43,6 +43,6 @@ export class SharedDataKeys {
       plaintext.fill(0);
     };
     setTimeout(forget, LIFE_MS).unref();
-    return { plaintext, wrapped: Buffer.from(wrapped).toString('base64') };
+    return { plaintext, wrapped: Buffer.from(wrapped).toString('base64'), root };
   }
 }

@@ -11,10 +11,14 @@ import type { EarlierKey, ObjectRow, StoredBucket } from './rows.ts';
 export const UNKNOWN_MATERIAL = 'unknown';
 const MAX_ENTRIES = 8;
 
-/** Returns `s3-root <account>`, `customer`, or `kms <key ARN> <material id>`. */
+/**
+ * Returns `kms <key ARN> <material id>`, `customer`, `s3-root <account>` for the account's first root, or
+ * `s3-root <account> <root id>`.
+ */
 export function materialOf(wrap: Wrap, account: string): string {
   if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
-  return wrap.by === 's3-root' ? `s3-root ${account}` : wrap.by;
+  if (wrap.by === 'customer') return wrap.by;
+  return wrap.root === undefined ? `s3-root ${account}` : `s3-root ${account} ${wrap.root}`;
 }
 
 /**

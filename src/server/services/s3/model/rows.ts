@@ -2,11 +2,17 @@
 
 import type { AccountId, Region } from '../../../../base/ids.ts';
 import type { Charges, Rows, Stored } from '../../../platform/database/rows-contract.ts';
-import { defineIndex, defineTable, type FileRef, indexSource } from '../../../platform/database/table.ts';
+import {
+  defineIndex,
+  defineRenewedTable,
+  defineTable,
+  type FileRef,
+  indexSource,
+} from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
 import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
-import type { Wrap } from '../envelope/object-keys.ts';
+import type { Wrap, WrappedBucketKeys } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { innerSize } from '../envelope/two-layers.ts';
 import type { CorsRule } from './buckets/cors.ts';
@@ -53,15 +59,13 @@ export interface BucketLock {
   readonly default?: { readonly mode: LockMode; readonly days?: number; readonly years?: number };
 }
 
-export interface BucketRow {
+export interface BucketRow extends WrappedBucketKeys {
   readonly account: AccountId;
   readonly region: Region;
   /** Present if the bucket was created with this old name of eu-west-1, which GetBucketLocation returns. */
   readonly location?: 'EU';
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** The wrapped bucket key, base64. */
-  readonly key: string;
   readonly encryption: BucketEncryption;
   /** Whether `encryption` is the default rather than set explicitly. */
   readonly hasDefaultEncryption: boolean;
@@ -86,10 +90,10 @@ export interface BucketRow {
 }
 
 /** Buckets, by their name. */
-export const bucketTable = defineTable<BucketRow>({
+export const bucketTable = defineRenewedTable<BucketRow>({
   name: 'bucket',
   sinceSchema: 9,
-  secret: 'bucket-key',
+  secret: { kind: 'bucket-key', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
   onReset: 'clear',
@@ -104,6 +108,8 @@ export interface ObjectParts {
   readonly list: number;
   /** The upload id, which the wrapped object key is bound to instead of the generation. */
   readonly upload: string;
+  /** The number of the bucket key that the part list is under. Absent for 0. */
+  readonly bucketKey?: number;
 }
 
 export interface Retention {
@@ -186,7 +192,10 @@ export const toBucketOfId: Charges<object> = {
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
   sinceSchema: 9,
-  secret: 'data-key',
+  secret: {
+    kind: 'data-key',
+    renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+  },
   backup: 'async',
   isDeciding: false,
   onReset: 'clear',

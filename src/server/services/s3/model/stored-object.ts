@@ -37,7 +37,7 @@ export interface ObjectWithHead {
 
 /** Returns the unwrapped bucket key, from the cache if possible. */
 export const bucketKeyOf = ({ id, value }: StoredBucket, { keys }: Pick<S3, 'keys'>) =>
-  keys.bucketKey(value.account, value.key, { [CONTEXT_KEY]: bucketArn(id) });
+  keys.bucketKey(value.account, value, { [CONTEXT_KEY]: bucketArn(id) });
 
 /**
  * Caches decrypted heads for as long as their rows are cached. Decrypting them takes most of the time of a
@@ -258,7 +258,7 @@ export async function readPartList(
   { content, keys }: Pick<S3, 'content' | 'keys'>,
 ): Promise<PartList> {
   const binding = bindingOf(bucket.id, key, generation);
-  const listKey = (await bucketKeyOf(bucket, { keys })).partsKey(binding);
+  const listKey = (await bucketKeyOf(bucket, { keys })).partsKey(binding, parts?.bucketKey ?? 0);
   try {
     const size = assertDefined(parts, 'parts').list;
     const stored = content.locate({ generation, place });

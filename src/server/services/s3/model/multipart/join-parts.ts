@@ -103,7 +103,9 @@ export async function joinParts(
   const sums = checksum && { sums: sealPartSums(objectKey, binding, { ...checksum, parts: values }) };
   const list = encodePartList({ parts, ...sums });
   const listSize = list.length;
-  const listKey = (await bucketKeyOf(bucket, s3)).partsKey(binding);
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  const { newest } = bucketKey;
+  const listKey = bucketKey.partsKey(binding, newest);
   try {
     const digests = digestsFor({}, false);
     const sealed = await writeSealed(
@@ -113,7 +115,12 @@ export async function joinParts(
     );
     return {
       written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
-      parts: { count: parts.length, list: listSize, upload: idOf(upload) },
+      parts: {
+        count: parts.length,
+        list: listSize,
+        upload: idOf(upload),
+        ...(newest > 0 && { bucketKey: newest }),
+      },
       size,
       etag: etagOfParts(asked.parts),
       checksum,

@@ -30,7 +30,10 @@ export interface UploadRow {
 export const uploadTable = defineTable<UploadRow>({
   name: 'upload',
   sinceSchema: 9,
-  secret: 'data-key',
+  secret: {
+    kind: 'data-key',
+    renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+  },
   backup: 'async',
   isDeciding: false,
   onReset: 'clear',

@@ -141,7 +141,10 @@ export async function ownHeadKey(
   upload: StoredUpload,
   s3: S3,
 ): Promise<ObjectKey> {
-  return (await bucketKeyOf(bucket, s3)).partsKey(bindingOf(bucket.id, key, idOf(upload)));
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  // All parts use the bucket key with which the upload began.
+  const number = bucketKey.numberOf(Buffer.from(upload.value.head, 'base64'));
+  return bucketKey.partsKey(bindingOf(bucket.id, key, idOf(upload)), number);
 }
 
 async function openUploadFor(

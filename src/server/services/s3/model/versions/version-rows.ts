@@ -22,7 +22,10 @@ export type VersionRow = ObjectRow | MarkerRow;
 export const versionTable = defineTable<VersionRow>({
   name: 'object-version',
   sinceSchema: 9,
-  secret: 'data-key',
+  secret: {
+    kind: 'data-key',
+    renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+  },
   backup: 'async',
   isDeciding: false,
   onReset: 'clear',

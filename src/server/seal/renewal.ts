@@ -1,0 +1,176 @@
+/**
+ * Renews the secrets that the server made and that no user can rotate: docs/internals/decisions/renewal.md.
+ *
+ * A rotation of the seal only rewraps stored secrets. Without a renewal, an earlier copy of seal and data
+ * would decrypt new data too, such as every later object under an account's S3 root.
+ *
+ * The rotation records that a renewal is due. Each front that finds this record renews all rows before it
+ * serves clients. A renewed row names the seal's generation, so a repetition after a crash, or on another
+ * node, changes nothing. A failure does not stop the start, because one damaged row or an unreachable backup
+ * would keep all tenants out. Instead the record stays, and the leader retries until nothing is left.
+ */
+
+import { setTimeout as wait } from 'node:timers/promises';
+import { messageOf } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { exponentialBackoff } from '../../base/scheduling/retry.ts';
+import { retryConflicts } from '../platform/database/conflict.ts';
+import type { LeaderWork } from '../platform/database/leader.ts';
+import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { type ListedTable, type Renewal, settingTable } from '../platform/database/table.ts';
+import type { RunningSubsystem } from '../platform/service/subsystem.ts';
+
+export interface PendingRenewal extends Renewal {
+  /** When the rotation began, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The tables whose rows are all renewed. */
+  readonly done: readonly string[];
+  /** Why it is not complete. */
+  readonly obstacle: string;
+}
+
+interface RenewalRow {
+  /** Set from the report of a theft until the rotation that follows it. */
+  readonly isStolen?: true;
+  readonly pending?: PendingRenewal;
+}
+
+export interface RenewalParts {
+  readonly rows: Rows;
+  readonly log: Log;
+  readonly domain: { readonly inForce: { readonly sealGeneration: number } };
+  readonly subsystems: readonly RunningSubsystem[];
+}
+
+const renewalTable = settingTable.as<RenewalRow>();
+const ROW_ID = 'seal-renewal';
+const ROWS_AT_ONCE = 64;
+const LOG_EVERY = 10_000;
+const pauseAfter = exponentialBackoff(100, 60_000);
+
+/** Returns the change that makes the next rotation's renewal assume a thief. */
+export async function markStolen(rows: Rows): Promise<RowsChange> {
+  const stored = await rows.get(renewalTable, ROW_ID);
+  return renewalTable.upsert(ROW_ID, stored, { ...stored?.value, isStolen: true });
+}
+
+/** Records that a renewal is due once `sealGeneration` is in force. It takes over an incomplete one. */
+export async function scheduleRenewal(rows: Rows, sealGeneration: number, time: number): Promise<void> {
+  const stored = await rows.get(renewalTable, ROW_ID);
+  const isStolen = stored?.value.isStolen ?? stored?.value.pending?.isStolen ?? false;
+  const pending = { sealGeneration, isStolen, time, done: [], obstacle: 'no attempt has ended yet' };
+  await rows.commit(renewalTable.upsert(ROW_ID, stored, { pending }));
+}
+
+export const findPendingRenewal = async (rows: Rows): Promise<PendingRenewal | undefined> =>
+  (await rows.get(renewalTable, ROW_ID))?.value.pending;
+
+/** Does what is left of a renewal, and returns whether nothing is left now. It never rejects. */
+export async function renewSecrets(parts: RenewalParts, signal?: AbortSignal): Promise<boolean> {
+  const { rows, log, domain, subsystems } = parts;
+  try {
+    const renewal = await findPendingRenewal(rows);
+    // A rotation may have crashed before it replaced any key, and the earlier seal was put back.
+    if (renewal?.sealGeneration !== domain.inForce.sealGeneration) return true;
+    let obstacle: string | undefined;
+    for (const subsystem of subsystems) {
+      const found = await renewSubsystem(subsystem, renewal, parts, signal).catch(messageOf);
+      obstacle ??= found;
+    }
+    signal?.throwIfAborted();
+    if (obstacle === undefined) {
+      await updatePending(rows, () => undefined);
+      log.info('the server’s own secrets are renewed', { generation: renewal.sealGeneration });
+    } else if (obstacle !== renewal.obstacle) {
+      await updatePending(rows, (pending) => ({ ...pending, obstacle }));
+      log.info('the renewal of secrets continues in the background', { reason: obstacle });
+    }
+    return obstacle === undefined;
+  } catch (error) {
+    if (!signal?.aborted) log.warn('the renewal of secrets failed, and will be retried', { error });
+    return false;
+  }
+}
+
+/** Returns the leader's work of completing a renewal. */
+export const retryRenewal =
+  (parts: RenewalParts): LeaderWork =>
+  ({ signal }) => {
+    const retry = async (): Promise<void> => {
+      for (let tries = 1; !(await renewSecrets(parts, signal)); tries++)
+        await wait(pauseAfter(tries), undefined, { signal, ref: false });
+    };
+    // It rejects only when the end of the term aborts the wait.
+    const running = retry().catch(() => undefined);
+    return () => running;
+  };
+
+/**
+ * Returns the reason why an old secret of the subsystem is still in use, if one is. Its tables count as done
+ * together, because until then a new row of one may get its secret under an old secret of another.
+ */
+async function renewSubsystem(
+  { definition, started }: RunningSubsystem,
+  renewal: PendingRenewal,
+  parts: RenewalParts,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  const tables = definition.tables.filter(({ renewer }) => renewer !== undefined);
+  const due = tables.filter(({ name }) => !renewal.done.includes(name));
+  let failure: string | undefined;
+  for (const table of due) {
+    const found = await renewTable(table, started, renewal, parts, signal);
+    failure ??= found;
+  }
+  if (failure !== undefined) return failure;
+  if (due.length > 0)
+    await updatePending(parts.rows, (pending) => ({
+      ...pending,
+      done: [...new Set([...pending.done, ...due.map(({ name }) => name)])],
+    }));
+  const delays = await Promise.all(tables.map(({ renewer }) => renewer?.findDelay?.(started)));
+  return delays.find((delay) => delay !== undefined);
+}
+
+/** Renews every row that it can, and describes the first failure. */
+async function renewTable(
+  table: ListedTable<unknown>,
+  started: unknown,
+  renewal: Renewal,
+  { rows, log }: RenewalParts,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  let failure: string | undefined;
+  const renewRow = (scanned: Stored<object>): Promise<void> => {
+    let tries = 0;
+    return retryConflicts(async () => {
+      const row = tries++ === 0 ? scanned : await rows.get(table, scanned.id);
+      if (row !== undefined) await table.renewer?.renew(row, renewal, started);
+    }).catch((error: unknown) => {
+      failure ??= `${table.name} ${scanned.id} was not renewed: ${messageOf(error)}`;
+    });
+  };
+  const page: Stored<object>[] = [];
+  let seen = 0;
+  for await (const row of scanAll(rows, table, '')) {
+    signal?.throwIfAborted();
+    if (page.push(row) === ROWS_AT_ONCE) await Promise.all(page.splice(0).map(renewRow));
+    if (++seen % LOG_EVERY === 0) log.info('secrets are being renewed', { table: table.name, rows: seen });
+  }
+  await Promise.all(page.map(renewRow));
+  return failure;
+}
+
+/** Does nothing if another node has completed the renewal. */
+const updatePending = (
+  rows: Rows,
+  update: (pending: PendingRenewal) => PendingRenewal | undefined,
+): Promise<void> =>
+  retryConflicts(async () => {
+    const stored = await rows.get(renewalTable, ROW_ID);
+    if (stored?.value.pending === undefined) return;
+    const { pending: before, ...rest } = stored.value;
+    const pending = update(before);
+    await rows.commit(renewalTable.update(stored, { ...rest, ...(pending && { pending }) }));
+  });

@@ -1,0 +1,45 @@
+/**
+ * Ends the connection keys of attached volumes after a theft of the seal. The thief has the data key and the
+ * salt, and could derive the key of every later holder too. So the salt is replaced as well. A routine
+ * rotation changes nothing here, because the change cuts off every mounted volume.
+ */
+
+import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges, type Renewer } from '../../platform/database/table.ts';
+import { SALT_SIZE } from './attachments.ts';
+import { scheduleFor } from './cleanup.ts';
+import type { Ec2 } from './ec2.ts';
+import { withAllKeysRevoked } from './key-holders.ts';
+import { arnOf } from './resources.ts';
+import { type VolumeRecord, volumeTable } from './tables.ts';
+
+export const connectionKeyRenewer: Renewer<VolumeRecord, Ec2> = {
+  async renew(stored, { isStolen, sealGeneration }, { events, wakeJobs }) {
+    const { value: volume } = stored;
+    if (!isStolen || volume.attachment?.state !== 'attached') return;
+    if (volume.attachment.sealGeneration === sealGeneration) return;
+    const salt = takeRandom(SALT_SIZE).toString('base64');
+    const attachment = { ...withAllKeysRevoked(volume.attachment), salt, sealGeneration };
+    const event = events.begin();
+    const change = joinChanges(
+      volumeTable.update(stored, { ...volume, attachment }),
+      scheduleFor('settle-volume', volume, event.time),
+    );
+    await events.commit(change, {
+      ...event,
+      account: volume.account,
+      region: volume.region,
+      name: 'RevokeAllVolumeConnections',
+      resources: [arnOf(volume)],
+      additionalEventData: { sealGeneration },
+    });
+    wakeJobs();
+  },
+  async findDelay({ rows }) {
+    for await (const { value } of scanAll(rows, volumeTable, ''))
+      if (value.attachment?.sealGeneration !== undefined && value.attachment.revoking?.length)
+        return `the volume host has not closed the connections of ${value.id} yet`;
+    return undefined;
+  },
+};

@@ -1,0 +1,34 @@
+/** Rotates the AWS managed keys after a rotation of the seal, because no tenant can rotate them. */
+
+import type { Renewer } from '../../platform/database/table.ts';
+import { arnOf, currentMaterial, keyTable } from './key.ts';
+import type { Kms } from './kms.ts';
+import { type MaterialRow, materialRowId } from './materials.ts';
+import { rotateMaterial } from './rules/rotation.ts';
+
+export const managedKeyRenewer: Renewer<MaterialRow, Kms> = {
+  async renew({ id }, { sealGeneration }, kms) {
+    const stored = await kms.rows.get(keyTable, id.slice(0, id.lastIndexOf('/')));
+    if (stored?.value.manager !== 'AWS') return;
+    const previous = currentMaterial(stored.value);
+    if (id !== materialRowId(stored.value, previous.id) || previous.sealGeneration === sealGeneration) return;
+    const event = kms.events.begin();
+    // An automatic rotation would move the date of the next one.
+    const { key, change } = await rotateMaterial(kms, stored, 'ON_DEMAND', event, { sealGeneration });
+    await kms.events.commit(change, {
+      ...event,
+      account: key.account,
+      region: key.region,
+      name: 'RotateKey',
+      resources: [arnOf(key)],
+      additionalEventData: {
+        rotationType: 'ON_DEMAND',
+        previousKeyMaterialId: previous.id,
+        currentKeyMaterialId: currentMaterial(key).id,
+        sealGeneration,
+      },
+    });
+  },
+  findDelay: ({ materials }) =>
+    materials.isAnyWithheld ? 'aws/s3 and aws/ebs use their new material once the backup has it' : undefined,
+};

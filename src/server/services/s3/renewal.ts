@@ -1,0 +1,32 @@
+/** Gives each account a new S3 root, and each bucket a new key, after a rotation of the seal. */
+
+import type { Renewer } from '../../platform/database/table.ts';
+import { accountOfRoot, type S3Root, type S3Roots } from './envelope/s3-root.ts';
+import { bucketArn, CONTEXT_KEY } from './model/names.ts';
+import { type BucketRow, bucketTable } from './model/rows.ts';
+import type { S3 } from './model/s3.ts';
+
+interface Started {
+  readonly s3: S3;
+  readonly roots: S3Roots;
+}
+
+export const rootRenewer: Renewer<S3Root, Started> = {
+  async renew({ id }, { sealGeneration }, { roots }) {
+    const account = accountOfRoot(id);
+    if (id === account) await roots.renew(account, sealGeneration);
+  },
+};
+
+export const bucketKeyRenewer: Renewer<BucketRow, Started> = {
+  async renew(bucket, { sealGeneration }, { s3, roots }) {
+    const { account, laterKeys = [] } = bucket.value;
+    if (laterKeys.at(-1)?.sealGeneration === sealGeneration) return;
+    // If the root's renewal has failed, the new key must not go under the old root.
+    await roots.renew(account, sealGeneration);
+    const { plaintext, wrapped } = await roots.generate(account, { [CONTEXT_KEY]: bucketArn(bucket.id) });
+    plaintext.fill(0);
+    const added = { key: wrapped.toBase64(), sealGeneration };
+    await s3.rows.commit(bucketTable.update(bucket, { ...bucket.value, laterKeys: [...laterKeys, added] }));
+  },
+};
