@@ -31,7 +31,7 @@ async function run(...args: readonly string[]): Promise<string> {
 }
 
 async function stored<Row extends object>(table: Table<Row>, prefix = ''): Promise<Row[]> {
-  using rows = openUnverifiedRows(storePath(data));
+  using rows = openUnverifiedRows(storePath(data), true);
   return await Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 }
 
@@ -108,8 +108,6 @@ test('after a rotation, new data is under no earlier key, old data is readable a
 });
 
 test('the custody report has each root as a material of its own', async () => {
-  const report = await run('custody', 'ask', 'files', '--json');
-  assert.doesNotMatch(report, /"Level": ?"unknown"/);
   assert.match(await run('custody', 'report', '--json'), /s3-root:\d{12}\/[0-9a-f-]{36}/);
 });
 

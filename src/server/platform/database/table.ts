@@ -76,12 +76,11 @@ export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' |
 export interface TableSecret {
   /** The entry of server/custody/records/inventory.ts. An encrypted value has a `data-key`. */
   readonly kind: RowSecret;
-  readonly renewal: /** The table comes from `defineRenewedTable`. */
-    | 'by-server'
-    /** The reason why the server cannot replace it, and the way in which its owner does. */
-    | { readonly byOwner: string }
-    /** The reason why an earlier copy gains nothing from it. */
-    | { readonly notNeeded: string };
+  /**
+   * `by-server` needs `defineRenewedTable`. `byOwner` says why the server cannot replace the secret, and how
+   * its owner does. `notNeeded` says why an earlier copy gains nothing from it.
+   */
+  readonly renewal: 'by-server' | { readonly byOwner: string } | { readonly notNeeded: string };
 }
 
 /** The renewal that follows one rotation of the seal. */

@@ -204,6 +204,16 @@ for (const vector of vectors.heads) {
       code: 'altered',
     });
   });
+
+  test(`stored object vector: ${vector.name}, under a later bucket key`, () => {
+    const [binding, head, first] = [bindingOf(vector), JSON.parse(vector.json), Buffer.alloc(32)];
+    const key = new BucketKey(first, hex(vector.bucketKey));
+    const sealed = key.sealHead(binding, head);
+    assert.equal(sealed.toString('hex'), `4c484255434b45544b45593100000001${vector.sealed}`);
+    assert.deepEqual(key.openHead(binding, sealed), head);
+    assert.deepEqual(key.openHead(binding, new BucketKey(first).sealHead(binding, head)), head);
+    assert.throws(() => new BucketKey(first).openHead(binding, sealed), { code: 'altered' });
+  });
 }
 
 for (const vector of vectors.dataKeys) {
