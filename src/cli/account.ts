@@ -3,6 +3,7 @@ import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
 import { registerCreateAccessKey } from './account/create-access-key.ts';
 import { registerJoin } from './account/join.ts';
+import { registerJoinCode } from './account/join-code.ts';
 import { registerList } from './account/list.ts';
 import { registerRecipient } from './account/recipient.ts';
 import { registerResume } from './account/resume.ts';
@@ -11,6 +12,7 @@ export function registerAccount(program: Command): void {
   const account = program.command('account').description('create, join, list and resume accounts');
   registerCreate(account);
   registerJoin(account);
+  registerJoinCode(account);
   registerList(account);
   registerResume(account);
   registerCreateAccessKey(account);

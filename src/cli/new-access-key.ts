@@ -47,9 +47,15 @@ export async function joinInput({ out, url, ca, request }: KeyOptions & { readon
     if (existsSync(out)) throw new Failure(`${out} exists. Name a new file.`);
     await checkProfileLocation(out, undefined);
   }
-  const CaBundle = ca && onlyCertificates(await readFile(ca, 'utf8'));
-  if (ca && !CaBundle) throw new Failure(`${ca} is not a file of certificates in PEM.`, EXIT_USAGE);
+  const CaBundle = ca && (await readCaBundle(ca));
   return { Endpoint: url, CaBundle, WithJoinFile: out === undefined ? undefined : true };
+}
+
+/** Returns the certificates of a file, in PEM. Rejects with a Failure if it has none. */
+export async function readCaBundle(path: string): Promise<string> {
+  const certificates = onlyCertificates(await readFile(path, 'utf8'));
+  if (certificates !== undefined) return certificates;
+  throw new Failure(`${path} is not a file of certificates in PEM.`, EXIT_USAGE);
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { needsReview } from '../server/platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
 import { parseSignedFile, type SignedFile } from '../verify/approvals/signed-file.ts';
+import { fetchJoinCode } from './account/join-code.ts';
 import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
 import { HSM_HOST_GIVEN_UP } from './hsm/give-up.ts';
@@ -18,13 +19,16 @@ import { VOLUME_HOST_GIVEN_UP } from './volume/give-up-host.ts';
 /** `path` is the file of the request, or `-`. */
 type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
 
-const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = ({
-  AccountId,
-  EncryptedCredentials,
-}) => {
+const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = async (
+  { AccountId = '', EncryptedCredentials },
+  data,
+) => {
   print(String(EncryptedCredentials).trimEnd());
+  const { Code } = await fetchJoinCode(data, AccountId);
   printNotice(
-    `Give the output as a file to the owner of account ${AccountId}, who runs: lockholm account join FILE`,
+    `Give the output as a file to the owner, who runs: lockholm account join FILE --code CODE\n` +
+      `The code is ${Code}. The owner must get it from a custodian other than the requester.\n` +
+      `Each custodian can look it up: lockholm account join-code ${AccountId}`,
   );
 };
 

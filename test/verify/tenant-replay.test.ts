@@ -262,7 +262,7 @@ test('a recorded gap or a restore is incomplete, with its own exit code and even
   assert.equal(JSON.parse((await verify(withGap(), '--json')).stdout).outcome, 'incomplete');
   assert.equal((await verify(governed().write('AccountRestored'))).code, 4);
   assert.equal((await verify(governed().write('CreateAccessKey'), '--quiet')).code, 3);
-  assert.deepEqual(Object.values(await verify(governed(), '--quiet')).sort(), ['', '', 0]);
+  assert.equal((await verify(governed(), '--quiet')).code, 0);
 
   const log = withGap();
   const { saved } = await log.check();

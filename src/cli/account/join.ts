@@ -1,13 +1,27 @@
+/**
+ * Turns a join file into profiles.
+ *
+ * Anyone can encrypt a file to the tenant's recipient. An operator could thus deliver the keys of her own
+ * account, or of her own server, and read what the tenant uploads. A signature of the server would not help,
+ * because the tenant does not know the server yet. So the tenant gets a join code from a custodian, and no
+ * profile is saved unless the file matches it: docs/internals/decisions/join-code.md.
+ */
+
 import { writeFile } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
-import { createIdentity, decryptWithIdentities, recipientOf } from '../../base/crypto/age.ts';
+import { createIdentity, decryptWithIdentities, identitiesIn, recipientOf } from '../../base/crypto/age.ts';
 import { readFileIfExists, syncFolder } from '../../base/files/durable-file.ts';
 import { crossesNetworkInClear } from '../../base/net/loopback.ts';
 import { schemaProblems } from '../../base/text/schema.ts';
 import { openCheckpoint } from '../../base/tlog/checkpoint.ts';
 import { parseVerifierKey } from '../../base/tlog/note.ts';
-import { type JoinFile, joinFileSchema, onlyCertificates } from '../../server/operator/accounts/join-file.ts';
+import {
+  type JoinFile,
+  joinCodeOf,
+  joinFileSchema,
+  onlyCertificates,
+} from '../../server/operator/accounts/join-file.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { readText } from '../custodians/files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -24,12 +38,19 @@ const defineCommand = (account: Command) =>
     .command('join')
     .description('as a tenant: turn the file from the operator into a profile for aws and lockholm')
     .argument('[file]', 'the file, or - for standard input', parsePath)
+    .option('--code <code>', 'under custodians: the join code, which you got from one of them')
+    .addOption(
+      new Option(
+        '--trust-sender',
+        'join without a code, although the sender of the file could then read your data',
+      ).conflicts('code'),
+    )
     .option('--profile <name>', 'the name of the profile (default: that of the account)', requireProfileName)
     .addOption(
       new Option(
         '--new-key',
         'first step under custodians: print the recipient to which they encrypt your file',
-      ).conflicts(['profile', 'identity', 'url', 'ca', 'json']),
+      ).conflicts(['code', 'trustSender', 'profile', 'identity', 'url', 'ca', 'json']),
     )
     .option('--identity <file>', 'the age key that opens the file (default: that of --new-key)', parsePath)
     .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
@@ -60,13 +81,29 @@ async function showRecipient(): Promise<void> {
   print(await recipientOf(identity.trim()));
   printNotice(
     'Give this recipient to the operator, and confirm it with each custodian who approves.\n' +
+      'Ask one of them for your join code. Do not take it from the person who requests or sends your file.\n' +
       `Keep a copy of ${identityPath()}: it also opens the replacement for a lost access key.`,
   );
 }
 
+const NEEDS_CODE = [
+  'This file needs its join code, which proves that the account and the server are yours. Add --code CODE.',
+  'Get the code from a custodian who did not request or send the file. Custodians see it with: lockholm account join-code ACCOUNT',
+  'A file that was written without custodians has no code. If you trust its sender with your data, add --trust-sender.',
+].join('\n');
+
 async function join(path: string, options: Options): Promise<void> {
-  const file = await withOverrides(parseJoinFile(await readJoinFile(path, options)), options);
-  await checkServer(file);
+  const { identity = identityPath(), code, trustSender } = options;
+  const ageKeys = (await readFileIfExists(identity)) ?? '';
+  const file = await withOverrides(parseJoinFile(await readJoinFile(path, ageKeys, identity)), options);
+  const isUnconfirmed = code === undefined && !trustSender;
+  if (code !== undefined) await checkCode(file, code, ageKeys, identity);
+  // A user with an age key expects custodians, whatever the file and its server claim.
+  if (isUnconfirmed && ageKeys !== '') throw new Failure(NEEDS_CODE, EXIT_USAGE);
+  const api = clientOf(file);
+  await checkServer(api, file);
+  if (isUnconfirmed && (await api.call(model, 'GetCustodianRules', {})).Rules !== undefined)
+    throw new Failure(NEEDS_CODE, EXIT_USAGE);
   const profiles = await saveProfiles(file, options.profile);
   const { account, endpoint, region, logKey } = file;
   if (crossesNetworkInClear(new URL(endpoint)))
@@ -93,14 +130,17 @@ async function join(path: string, options: Options): Promise<void> {
   printFacts([
     ['Profile', daily, ...root.map((name) => `${name}, in case the administrator is locked out`)],
     ['Log key', logKey ?? 'none in the file, so the first audit verify trusts the server’s'],
-    ['Next', `move the file to a safe place, and try: aws kms list-keys --profile ${daily}`],
+    [
+      'Next',
+      `move the file${code ? ' and its code' : ''} to a safe place, and try: aws kms list-keys --profile ${daily}`,
+    ],
   ]);
 }
 
-async function readJoinFile(path: string, { identity = identityPath() }: Options): Promise<string> {
+async function readJoinFile(path: string, ageKeys: string, identity: string): Promise<string> {
   const text = await readText(path, 'a join file');
   if (!text.trimStart().startsWith('-----BEGIN AGE')) return text;
-  const opened = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', text);
+  const opened = await decryptWithIdentities(ageKeys, text);
   if (opened !== undefined) return opened;
   throw new Failure(
     `${path} is damaged, or ${identity} has no key for it. Name your age key with --identity.`,
@@ -131,17 +171,25 @@ async function withOverrides(
   return { ...file, endpoint, ca };
 }
 
+/** The failure does not show the file's own code, which a user would be tempted to copy. */
+async function checkCode(file: JoinFile, given: string, ageKeys: string, identity: string): Promise<void> {
+  const digitsOf = (code: string) => code.toLowerCase().replace(/[ -]/g, '');
+  const recipients = await Promise.all(identitiesIn(ageKeys).map(recipientOf));
+  if (recipients.length === 0)
+    throw new Failure(`A join code needs your age key, but ${identity} has none. Name it with --identity.`);
+  if (recipients.some((recipient) => digitsOf(joinCodeOf(file, recipient)) === digitsOf(given))) return;
+  throw new Failure(
+    `The file, for account ${file.account} at ${file.endpoint}, does not match the join code. Nothing was saved.\n` +
+      'Check the code with the custodian, and mention any --url or --ca that you gave. ' +
+      'If the code is right, the file is not the one that was approved for you: do not use it.',
+  );
+}
+
+const clientOf = ({ endpoint, region, ca, root, administrator }: JoinFile): ApiClient =>
+  new ApiClient({ endpoint: new URL(endpoint), region, ca, credentials: administrator ?? root });
+
 /** Makes one call with nothing but the file's values, so that no profile is saved unless it works. */
-async function checkServer({
-  account,
-  endpoint,
-  region,
-  ca,
-  logKey,
-  root,
-  administrator,
-}: JoinFile): Promise<void> {
-  const api = new ApiClient({ endpoint: new URL(endpoint), region, ca, credentials: administrator ?? root });
+async function checkServer(api: ApiClient, { account, endpoint, logKey }: JoinFile): Promise<void> {
   const { Account, Note } = await api.call(model, 'GetCheckpoint', {}).catch((error: Error) => {
     if (error instanceof ApiFailure || !(error.cause instanceof Error)) throw error;
     throw new Failure(

@@ -8,7 +8,7 @@ import { addTrustOptions } from './trust.ts';
 export const addVerifyOptions = optionGroup((command) => {
   const withOwn = command
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
-    .option('--quiet', 'print only failures and warnings')
+    .option('--quiet', 'print only failures, warnings and, for a tenant, the operator’s new actions')
     .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
     .option('--new', 'as a tenant, check only the entries since the last check')
     .option(

@@ -10,6 +10,7 @@ import type { Trust } from '../log/trust.ts';
 import { requireCosignatures } from '../log/witnesses.ts';
 import { beginOf, DigestChain, type Tally } from './digest-chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import { type OperatorAction, OperatorActions } from './operator-actions.ts';
 import type { Saved } from './saved-state.ts';
 
 export interface Expected extends Trust {
@@ -35,6 +36,12 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   readonly acceptedLoss: string | undefined;
   /** The server's own statement. Earlier versions made it only in the head, which no proof covers. */
   readonly hasRefusedRows: boolean;
+  /** What the operator has done since the saved check, or in the whole log if there is none. */
+  readonly actions: readonly OperatorAction[];
+  /** For each name, the number of further actions. */
+  readonly unlistedActions: Readonly<Record<string, number>>;
+  /** Whether the custodians' rules differ from those at the saved check. A restore changes them unlogged. */
+  readonly hasNewRules: boolean;
   readonly saved: Saved;
 }
 
@@ -63,7 +70,12 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
 
   const approvals = new ApprovalCheck(checkpoint, [head.Rules ?? [], head.EarlierRules ?? []].flat());
   const chain = new DigestChain(head, saved, approvals, expected.accessKeyId);
-  const proof = await readEntries(records, chain, checkpoint.size, expected);
+  const actions = new OperatorActions();
+  const proof = await readEntries(records, chain, (event, index) => {
+    // No proof covers an entry's index, so only its place in the chain of digests shows that it is new.
+    if (saved === undefined || chain.isLinked || chain.hasSkipped) actions.add(event);
+    return expected.onEvent?.(event, index, checkpoint.size);
+  });
   const { leaf, index, to, journal } = chain.end();
   verifyInclusion(leaf, index, checkpoint, proof);
   if (!chain.isFresh)
@@ -72,6 +84,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     );
   const earlier = explainBeginning(head, chain, journal);
   loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
+  const savedRules = expected.saved?.replay?.stated;
   const incomplete = [
     ...(earlier === 'unexplained' ? [unexplained(chain.tally)] : []),
     ...chain.gaps.map(
@@ -91,6 +104,9 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     earlier: earlier === 'unexplained' ? undefined : earlier,
     acceptedLoss: loss,
     hasRefusedRows: chain.hasRefusedRows || head.HasRefusedRows === true,
+    actions: actions.listed,
+    unlistedActions: Object.fromEntries(actions.unlisted),
+    hasNewRules: savedRules !== undefined && savedRules !== journal?.rules,
     saved: {
       v: 1,
       account: head.Account,
@@ -196,8 +212,7 @@ function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string
 async function readEntries(
   records: AsyncIterator<unknown>,
   chain: DigestChain,
-  size: number,
-  { onEvent }: Expected,
+  onEvent: (event: ParsedEvent, index: number) => Promise<void> | undefined,
 ) {
   for (let next = await records.next(); !next.done; next = await records.next()) {
     if (isObject(next.value) && 'Inclusion' in next.value) {
@@ -207,7 +222,7 @@ async function readEntries(
     }
     const entry = parseRecord(schemas.entry, next.value, 'an entry');
     const event = chain.add(entry);
-    if (event) await onEvent?.(event, entry.Index, size);
+    if (event) await onEvent(event, entry.Index);
   }
   throw new TlogError('malformed', 'the evidence ends before its proof');
 }

@@ -83,10 +83,11 @@ test('in fifteen more, a tenant has a key in its own HSMs, an order is carried o
   const [open, approve, review] = order.replaceAll(' --key ', ' --yes --key ').split('\n');
 
   const recipient = await tenant.run(counted(`${newKey}\nprintf %s "$recipient"`));
-  await server.run(counted(`recipient=${recipient}\n${create}`));
+  const { stderr } = await server.attempt(counted(`recipient=${recipient}\n${create}`));
+  const code = /The code is ([0-9a-f-]+)/.exec(stderr)?.[1] ?? assert.fail(stderr);
   // The tenant gets nothing from the operator but this file.
   await server.copyTo(tenant, 'shop.join');
-  await tenant.run(counted(joinServer));
+  await tenant.run(counted(`code=${code}\n${joinServer}`));
   await startHost(tenant, counted(host));
   await tenant.run(
     counted(`${useHsms}

@@ -21,6 +21,7 @@ import { writeState } from '../../user-state.ts';
 import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, UNPINNED } from '../trust.ts';
 import type { VerifyOptions } from '../verify-options.ts';
+import { actionLines } from './action-words.ts';
 import { readEvidence } from './export-file.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
@@ -74,8 +75,10 @@ export async function verifyAsTenant(file: string | undefined, options: VerifyOp
       const lines = [`The check needs your decision: ${printable(error.message)}.`, ...older, ...AFTER_LOSS];
       throw new Failure(lines.join('\n'), EXIT_LOG_WRONG, error);
     });
-  if (path !== undefined) await writeState(path, verified.saved);
+  // The next check does not repeat these lines, so they are printed before the state moves on.
   warn(verified);
+  for (const each of actionLines(verified)) printNotice(each);
+  if (path !== undefined) await writeState(path, verified.saved);
   const { incomplete, hasRefusedRows } = verified;
   const unchecked = ['The check is incomplete.', ...incomplete.map(printable)].join('\n');
   if (hasRefusedRows) {

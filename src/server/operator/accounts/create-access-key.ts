@@ -70,7 +70,8 @@ export const createAccessKey = (parts: OperatorParts) =>
     },
   });
 
-const encryptionTo = (recipient: string): string =>
+/** Stored approvals keep this sentence, and get-join-code.ts finds their recipient with it. */
+export const encryptionTo = (recipient: string): string =>
   `Encrypt it to the account's age recipient, ${recipient}.`;
 
 async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account: string) {

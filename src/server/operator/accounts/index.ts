@@ -4,6 +4,7 @@ import type { OperatorParts } from '../parts.ts';
 import { announceRootRecipient } from './announce-root-recipient.ts';
 import { createAccessKey } from './create-access-key.ts';
 import { createAccount } from './create-account.ts';
+import { getJoinCode } from './get-join-code.ts';
 import { getStorageUsage, recountStorage } from './get-storage-usage.ts';
 import { listAccessKeys } from './list-access-keys.ts';
 import { listAccounts } from './list-accounts.ts';
@@ -15,6 +16,7 @@ export const accountOperations = (parts: OperatorParts) =>
     createAccount,
     listAccounts,
     createAccessKey,
+    getJoinCode,
     listAccessKeys,
     updateAccessKey,
     announceRootRecipient,

@@ -1,5 +1,6 @@
 /** The file with which a tenant joins a server: docs/internals/formats/join-file.md. */
 
+import { hash } from 'node:crypto';
 import Type, { type Static } from 'typebox';
 import { certificatesIn } from '../../../base/files/trust/validity.ts';
 
@@ -42,4 +43,23 @@ export function onlyCertificates(pem: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Returns the join code, which commits to whose account a file is for and where its calls go: 128 bits in
+ * eight groups of hexadecimal digits. It is not secret. The requester of an account chooses its id, and so
+ * could search for a collision with a shorter code. Throws if `ca` has a damaged certificate.
+ */
+export function joinCodeOf(
+  {
+    account,
+    endpoint,
+    ca = '',
+  }: Pick<JoinFile, 'account' | 'endpoint'> & { readonly ca?: string | undefined },
+  recipient: string,
+): string {
+  const certificates = certificatesIn(ca).map(({ raw }) => hash('sha256', raw));
+  const lines = ['lockholm-join-code/1', account, recipient, endpoint, ...certificates];
+  const digest = hash('sha256', lines.map((line) => `${line}\n`).join(''));
+  return Array.from({ length: 8 }, (_, group) => digest.slice(4 * group, 4 * group + 4)).join('-');
 }

@@ -1,6 +1,7 @@
 /**
  * The server writes the whole join file. Under custodians, the person who delivers it therefore cannot pair
- * the real access keys with an endpoint, a CA or a log key of their own.
+ * the real access keys with an endpoint, a CA or a log key of their own. The join code (get-join-code.ts)
+ * keeps that person from delivering another file.
  */
 
 import { validationError } from '../../../base/errors.ts';
@@ -18,7 +19,7 @@ export const joinMembers = {
 } as const;
 export const joinMemberNames = ['Endpoint', 'CaBundle', 'WithJoinFile'] as const;
 
-interface JoinInput {
+export interface JoinInput {
   readonly Endpoint?: string | undefined;
   readonly CaBundle?: string | undefined;
 }
@@ -44,15 +45,22 @@ export function joinEffects(input: JoinInput): readonly string[] {
   ];
 }
 
+/** Returns the endpoint and the CA of a join file. Rejects with ValidationException if one is invalid. */
+export async function joinAddress({ server }: OperatorParts, input: JoinInput) {
+  requireValid(input);
+  const { endpoint, ca } = await server.remoteEndpoint(input.Endpoint);
+  return { endpoint, ca: input.CaBundle ?? ca };
+}
+
 /** Returns the text of a join file. Rejects with ValidationException if the endpoint or the CA is invalid. */
 export async function formatJoinFile(
-  { server, tree }: OperatorParts,
+  parts: OperatorParts,
   input: JoinInput,
   { id, name }: { readonly id: string; readonly name: string },
   keys: { readonly administrator?: NewAccessKey; readonly root: NewAccessKey },
 ): Promise<string> {
-  requireValid(input);
-  const { endpoint, ca } = await server.remoteEndpoint(input.Endpoint);
+  const { server, tree } = parts;
+  const { endpoint, ca } = await joinAddress(parts, input);
   // A damaged tree must not keep a tenant from replacing a lost key.
   const checkpoint = (await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined));
   const keyOf = (key?: NewAccessKey) => key && { accessKeyId: key.accessKeyId, secretAccessKey: key.secret };
@@ -62,7 +70,7 @@ export async function formatJoinFile(
     name,
     endpoint,
     region: server.region,
-    ca: input.CaBundle ?? ca,
+    ca,
     logKey: checkpoint?.key,
     administrator: keyOf(keys.administrator),
     root: keyOf(keys.root),

@@ -95,6 +95,7 @@ export const declarations = {
   EraseStorage: { reveals: 'server', writes: 'server' },
   ExplainCustody: { reveals: 'inventory', writes: 'nothing' },
   FindAliases: { reveals: 'inventory', writes: 'nothing' },
+  GetJoinCode: { reveals: 'inventory', writes: 'nothing' },
   GetStatus: { reveals: 'server', writes: 'nothing' },
   GetStorageUsage: { reveals: 'inventory', writes: 'nothing' },
   GiveUpVolumeHost: { reveals: 'server', writes: 'safeguards', action: 'restore' },

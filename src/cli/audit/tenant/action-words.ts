@@ -1,0 +1,55 @@
+/** Words the operator's new actions for a tenant. All text comes from the server, which may be hostile. */
+
+import { unpadded } from '../../../base/text/printable.ts';
+import type { Verified } from '../../../verify/tenant/check.ts';
+import type { OperatorAction } from '../../../verify/tenant/operator-actions.ts';
+
+const DETAILS_MAX = 1000;
+
+/** What the tenant can do about an action. An action is printed whether or not it has a row. */
+const RESPONSES: ReadonlyMap<string, string> = new Map([
+  [
+    'AnnounceRootRecipient',
+    'If you did not ask for this, object now with your own recipient: lockholm account recipient age1...',
+  ],
+]);
+
+const RULES_CHANGED =
+  'The custodians’ rules are not those of your last check. Read them: lockholm audit operator';
+
+/** Returns lines that are safe to print, or none if the operator has done nothing. */
+export function actionLines({ actions, unlistedActions, hasNewRules, saved }: Verified): readonly string[] {
+  const isExplained = actions.some(({ name }) => name === 'PutRules');
+  const lines = [
+    ...actions.flatMap((action) => [
+      unpadded(`${action.time} ${action.name}`),
+      ...describe(action).map((line) => `  ${unpadded(line)}`),
+    ]),
+    ...Object.entries(unlistedActions).map(([name, count]) =>
+      unpadded(
+        `${count} more of ${name}. To see all events, run this check with --events and without --new.`,
+      ),
+    ),
+    ...(hasNewRules && !isExplained ? [RULES_CHANGED] : []),
+  ];
+  return lines.length === 0
+    ? []
+    : [`Actions of the operator that concern account ${saved.account}:`, ...lines];
+}
+
+function describe({ name, resources, details, approval, review }: OperatorAction): readonly string[] {
+  if (approval && review)
+    return [`${review.name} found ${approval.statement.operation} ${review.verdict}: ${review.note}`];
+  const response = RESPONSES.get(name) ?? [];
+  if (approval) {
+    const { effects, requester, reason } = approval.statement;
+    const approvers = [approval.approvers].flat().join(', ');
+    return [effects, `Requested by ${requester}: ${reason}`, `Approved by ${approvers}`, response].flat();
+  }
+  const facts = [
+    ...[resources].flat().map(String),
+    ...Object.entries(details).map(([member, value]) => `${member}: ${JSON.stringify(value)}`),
+  ].join(', ');
+  const shortened = facts.length > DETAILS_MAX ? `${facts.slice(0, DETAILS_MAX)}...` : facts;
+  return [shortened || [], response].flat();
+}

@@ -1,0 +1,68 @@
+import { accountId, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../base/errors.ts';
+import { assertDefined, parseAccountId } from '../../../base/ids.ts';
+import type { Statement } from '../../../verify/approvals/actions.ts';
+import { listActions } from '../../platform/service/custodians/actions.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { OperatorParts } from '../parts.ts';
+import { encryptionTo } from './create-access-key.ts';
+import { joinCodeOf } from './join-file.ts';
+import { type JoinInput, joinAddress, joinMembers } from './joining.ts';
+
+/**
+ * Returns the code of the last join file that custodians approved for an account.
+ *
+ * Only an action that has run counts. A requester can write any account, address or CA into a request, and
+ * the server finds that out only when the request is run. A code that came from the request would therefore
+ * confirm the requester's lie.
+ */
+export const getJoinCode = (parts: OperatorParts) =>
+  operatorOperation({
+    name: 'GetJoinCode',
+    /** `Endpoint` and `CaBundle` replace those of the file, for an owner who joins with its own. */
+    input: structure(
+      { AccountId: accountId, Endpoint: joinMembers.Endpoint, CaBundle: joinMembers.CaBundle },
+      ['Endpoint', 'CaBundle'],
+    ),
+    output: structure({
+      Code: text,
+      Recipient: text,
+      Endpoint: text,
+      Requester: text,
+      /** If this is false, the holder of another recipient has had access keys of the account. */
+      IsFirstRecipient: { type: 'boolean' },
+    }),
+    readOnly: true,
+    audit: ['AccountId', 'Endpoint'],
+    async run({ AccountId, Endpoint, CaBundle }) {
+      const account = assertDefined(parseAccountId(AccountId), 'account id');
+      const statements = (await listActions(parts.rows, account)).map(({ statement }) => statement);
+      const last = statements.findLast((statement) => recipientIn(statement) !== undefined);
+      if (last === undefined)
+        throw validationError(
+          `Account ${account} has no join code, because no approved request for its access keys has been run.`,
+        );
+      const recipient = assertDefined(recipientIn(last), 'recipient');
+      const requested: JoinInput = last.input;
+      const { endpoint, ca } = await joinAddress(parts, requested);
+      const address = { endpoint: Endpoint ?? endpoint, ca: CaBundle ?? ca };
+      const creation = statements.find(({ operation }) => operation === 'CreateAccount');
+      return {
+        Code: joinCodeOf({ account, ...address }, recipient),
+        Recipient: recipient,
+        Endpoint: address.endpoint,
+        Requester: last.requester,
+        IsFirstRecipient: creation?.input.Recipient === recipient,
+      };
+    },
+  });
+
+/** Returns the recipient to which an action encrypted a join file, if it did. */
+function recipientIn({ operation, input, effects }: Statement): string | undefined {
+  if (operation === 'CreateAccount') return String(input.Recipient);
+  if (operation !== 'CreateAccessKey') return undefined;
+  // The requester chooses names that other sentences quote, so the whole sentence must match.
+  return effects
+    .flatMap((effect) => /age1[a-z0-9]+/.exec(effect)?.[0] ?? [])
+    .find((recipient) => effects.includes(encryptionTo(recipient)));
+}

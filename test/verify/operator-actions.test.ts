@@ -1,0 +1,88 @@
+/** The check that docs/use/verify.md gives to cron prints what the operator has done, once. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { parseJoinFile } from '../../src/cli/account/join.ts';
+import { actionLines } from '../../src/cli/audit/tenant/action-words.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
+import { newOwner } from '../server/operator/custodians/tenant.ts';
+import { temporaryFolder } from '../server/operator/node.ts';
+import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runApproved, testRules } from '../support/custodians.ts';
+import { startServer } from '../support/server.ts';
+import { approvalBy, checkRecords, ForgedLog, firstRules, laterRules } from './forged-log.ts';
+
+test('the cron line is silent until a takeover is announced or the rules change', async (t) => {
+  const server = await startServer();
+  const folder = await temporaryFolder();
+  t.after(() => Promise.all([server.stop(), folder.remove()]));
+  const { data } = server;
+  const made = await callOperator(data, 'CreateAccount', { WithJoinFile: true });
+  const { account: AccountId, root, region, endpoint } = parseJoinFile(made.JoinFile ?? '');
+  const env = { AWS_SHARED_CREDENTIALS_FILE: join(folder.path, 'keys'), XDG_STATE_HOME: folder.path };
+  await writeFile(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('acme', root));
+  const cron = async () => {
+    const line = `audit verify --profile acme --new --quiet --region ${region} --endpoint-url ${endpoint}`;
+    const { code, stdout, stderr } = await lockholm(line.split(' '), { env });
+    assert.deepEqual([code, stdout], [0, ''], stderr);
+    return stderr;
+  };
+  await establishCustodians(data);
+  assert.match(await cron(), /CreateAccount.*PutRules/s);
+
+  const { recipient: Recipient } = await newOwner();
+  await runApproved(data, 'AnnounceRootRecipient', { AccountId, Recipient });
+  const Rules = JSON.stringify({ ...testRules, maxNoticeDelayDays: 30 });
+  await runApproved(data, 'PutRules', { Rules, First: false });
+  await callOperator(data, 'SetStorageLimit', { AccountId, Limit: 2 ** 30 });
+  const printed = await cron();
+  assert.match(printed, new RegExp(`${Recipient}.*within 7 days.*Approved by ben.*account recipient`, 's'));
+  assert.match(printed, /From now on: Notice of a legal order may be delayed by up to 30 days/);
+  assert.match(printed, /SetStorageLimit\n.*1073741824/);
+  assert.doesNotMatch(printed, /CreateAccount/);
+  assert.equal(await cron(), '');
+});
+
+/** Returns what a check prints about the events that `write` adds after an earlier check. */
+async function printedAfter(write: (log: ForgedLog) => unknown, onlyNew = true): Promise<string> {
+  const log = new ForgedLog().write('CreateAccount').run(firstRules());
+  const { saved } = await log.check();
+  write(log);
+  return actionLines(await log.check(saved, onlyNew)).join('\n');
+}
+
+test('an action that this version does not know is printed, and cannot forge a line', async () => {
+  for (const onlyNew of [true, false]) {
+    const printed = await printedAfter((log) => log.write('Unheard\nOf', { why: '\u001b[2J' }), onlyNew);
+    assert.match(printed, /^Actions .*\n\S+ Unheard\\u000aOf\n {2}why: "\\u001b\[2J"$/);
+  }
+});
+
+test("the account's own calls print nothing", async () => {
+  assert.equal(await printedAfter((log) => log.call('Encrypt').write('CallsThrottled')), '');
+});
+
+test('the items of a legal order are counted, and hide no later action', async () => {
+  const printed = await printedAfter((log) => {
+    const input = { OrderId: 'one' };
+    log.run(approvalBy(['ana', 'ben', 'dee'], { action: 'disclose', operation: 'ProduceOrder', input }));
+    for (let i = 0; i < 25; i++) log.write('OrderItemDisclosed', { orderId: 'one' });
+    log.run(approvalBy(['ana', 'ben']));
+  });
+  assert.match(printed, /ProduceOrder.*RotateSeal.*\n15 more of OrderItemDisclosed/s);
+});
+
+test('rules that changed without an entry are reported', async () => {
+  assert.match(await printedAfter((log) => log.rules.push(laterRules)), /rules are not those of your last/);
+});
+
+test('a server cannot hide an action by giving it an old index', async () => {
+  const log = new ForgedLog().write('CreateAccount');
+  const { saved } = await log.check();
+  const records = await Array.fromAsync(log.write('CreateAccessKey').evidence(saved, true), (record) =>
+    JSON.stringify(record).includes('CreateAccessKey') ? Object.assign({}, record, { Index: 0 }) : record,
+  );
+  assert.match(actionLines(await checkRecords(records, { saved })).join(), /CreateAccessKey/);
+});
