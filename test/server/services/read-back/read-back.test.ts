@@ -156,6 +156,15 @@ test('every operation that writes a setting is tried', () => {
   );
 });
 
+test('the tags of a lifecycle filter keep their order, which Terraform waits for', async () => {
+  const Bucket = 'settings';
+  const Tags = ['z', '2', 'a', '1'].map((Key) => ({ Key, Value: 'v' }));
+  const rule = { Status: 'Disabled', Filter: { And: { Tags } }, Expiration: { Days: 1 } } as const;
+  await s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules: [rule] } });
+  const { Rules } = await s3.getBucketLifecycleConfiguration({ Bucket });
+  assert.deepEqual(Rules?.[0]?.Filter?.And?.Tags, Tags);
+});
+
 for (const [action, setting] of Object.entries(settings))
   test(`${action}: every accepted member is read back`, async () => {
     const [service = '', name = ''] = action.split(':');

@@ -10,6 +10,11 @@ import { checkTransitions, type Transition } from './transitions.ts';
 export interface LifecycleFilter {
   readonly prefix?: string;
   readonly tags?: Tags;
+  /**
+   * The keys of several tags as they were written, because a stored row sorts its members. Terraform waits
+   * until it reads them in that order. Rules of 0.3.0 lack it.
+   */
+  readonly tagOrder?: readonly string[];
   /** The object must be larger than `over` bytes and smaller than `under` bytes. */
   readonly over?: number;
   readonly under?: number;
@@ -130,11 +135,12 @@ function parseConditions(node: XmlNode): LifecycleFilter {
   const over = node.one('ObjectSizeGreaterThan')?.token;
   const under = node.one('ObjectSizeLessThan')?.token;
   const tags = node.all('Tag');
-  const keys = tags.map((tag) => tag.one('Key')?.text);
+  const keys = tags.map((tag) => tag.one('Key')?.text ?? '');
   if (new Set(keys).size < keys.length) throw invalidRequest('Duplicate Tag Keys are not allowed.');
   return {
     ...(prefix !== undefined && { prefix }),
     ...(tags.length > 0 && { tags: parseTagList(tags, objectTagLimit) }),
+    ...(tags.length > 1 && { tagOrder: keys }),
     ...(over !== undefined && { over: parseCount(over) }),
     ...(under !== undefined && { under: parseCount(under) }),
   };
@@ -255,9 +261,9 @@ function expirationXml(expires: NonNullable<LifecycleRule['expires']>): XmlEleme
   return { ExpiredObjectDeleteMarker: String(expires.markers) };
 }
 
-const filterXml = ({ prefix, tags = {}, over, under }: LifecycleFilter): XmlElement => ({
+const filterXml = ({ prefix, tags = {}, tagOrder, over, under }: LifecycleFilter): XmlElement => ({
   ...(prefix !== undefined && { Prefix: prefix }),
-  Tag: Object.entries(tags).map(([Key, Value]) => ({ Key, Value })),
+  Tag: (tagOrder ?? Object.keys(tags)).map((Key) => ({ Key, Value: tags[Key] })),
   ...(over !== undefined && { ObjectSizeGreaterThan: String(over) }),
   ...(under !== undefined && { ObjectSizeLessThan: String(under) }),
 });
