@@ -105,6 +105,21 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
   };
 }
 
+/** Whether some data may be missing from the inventory, or under a key that it does not show. */
+export function hasUnknownKeys({ keys, resources, gaps }: AwsInventory): boolean {
+  const known = new Set(
+    keys.filter((key) => key.protection !== 'unknown' || key.isDeleted).map(({ arn }) => arn),
+  );
+  return (
+    gaps.some(({ topics }) => topics.includes('data')) ||
+    resources.some(
+      (each) =>
+        (each.protection === 'unknown' && !each.isLost) ||
+        each.keys.some((arn) => !known.has(arn) && !isAliasOfAws(arn)),
+    )
+  );
+}
+
 /**
  * A deleted multi-Region key can be replicated again from any key with the same id. While one remains, the
  * data is not lost, and AWS still has its key material.
