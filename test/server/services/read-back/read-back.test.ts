@@ -27,7 +27,7 @@ import {
 import type { Setting } from './setting.ts';
 import { NOT_TRIED, settingsOf } from './settings.ts';
 
-const SETS = /^(?:Put|Update|Modify|Set|Enable|Tag|Change)/;
+const SETS = /^(?:Put|Update|Modify|Set|Enable|Tag|Change|Create|Copy|Replicate)/;
 /** These members describe the request, and not the setting. */
 const OF_REQUEST =
   /^(?:DryRun|BypassPolicyLockoutSafetyCheck|ChecksumAlgorithm|ContentMD5|ExpectedBucketOwner|RequestPayer)$/;
@@ -154,6 +154,15 @@ test('every operation that writes a setting is tried', () => {
     Object.keys(NOT_TRIED).filter((action) => !writers.includes(action)),
     [],
   );
+});
+
+test('the tags of a lifecycle filter keep their order, which Terraform waits for', async () => {
+  const Bucket = 'settings';
+  const Tags = ['z', '2', 'a', '1'].map((Key) => ({ Key, Value: 'v' }));
+  const rule = { Status: 'Disabled', Filter: { And: { Tags } }, Expiration: { Days: 1 } } as const;
+  await s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules: [rule] } });
+  const { Rules } = await s3.getBucketLifecycleConfiguration({ Bucket });
+  assert.deepEqual(Rules?.[0]?.Filter?.And?.Tags, Tags);
 });
 
 for (const [action, setting] of Object.entries(settings))
