@@ -1,6 +1,7 @@
 /** The renewal of the server's own secrets by `seal rotate`. The tests run in order. */
 
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { renameSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { storePath } from '../../../src/base/files/data-files.ts';
@@ -22,6 +23,7 @@ const site = await startVolumeSite();
 after(() => site[Symbol.asyncDispose]());
 const { s3, path } = site;
 const data = path('data');
+const TAGS = '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>';
 const SECTOR = Buffer.alloc(512, 'x');
 
 async function run(...args: readonly string[]): Promise<string> {
@@ -103,7 +105,7 @@ test('after a rotation, new data is under no earlier key, old data is readable a
   succeeded(await s3('POST', `/files/open?${upload}`, { body }));
   written.set('/files/open', 'begun');
   // The new head is under the new bucket key, while the list of parts stays under the old one.
-  succeeded(await s3('PUT', '/files/first/parts?tagging', { body: '<Tagging><TagSet></TagSet></Tagging>' }));
+  succeeded(await s3('PUT', '/files/first/parts?tagging', { body: TAGS, headers: { 'content-md5': hash('md5', TAGS, 'base64') } }));
   await assertReadable();
 });
 
