@@ -493,6 +493,14 @@ groups:
             expire.
           description: Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume
             within seven days. If it is right, run `lockholm admin clock acknowledge --yes`.
+      - alert: LockholmSecretsNotRenewed
+        expr: lockholm_problem{kind="SecretsNotRenewed"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The seal was rotated, but some new data is still under keys that an earlier copy has.
+          description: "`lockholm status` names the obstacle. Remove it, and the server completes the renewal within a minute."
       - alert: LockholmTilesLost
         expr: lockholm_problem{kind="TilesLost"} == 1
         for: 0m
