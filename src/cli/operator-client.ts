@@ -2,12 +2,13 @@
 
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
-import { waitingFor } from '../keys/seal/state.ts';
+import { type SealState, waitingFor } from '../keys/seal/state.ts';
 import { HELD, type Hold } from '../server/backup/recover/hold.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
 import { Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
+import { permitChange, sealChangeOf } from './seal/permit.ts';
 
 /** Large enough for a very long list of accounts. */
 const MAX_REPLY = 256 * 1024 * 1024;
@@ -36,6 +37,8 @@ export async function callUnchecked<Output>(
   silentMs = SILENT_MS,
   signal?: AbortSignal,
 ): Promise<Output> {
+  const change = sealChangeOf(operation, input);
+  using _ = change && permitChange((await callUnchecked<SealState>(data, 'DescribeSeal', {})).Path, change);
   const call = { method: 'POST', path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);

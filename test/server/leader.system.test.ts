@@ -19,6 +19,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { readArchive, waitForArchive } from '../../src/cli/orders/archive.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
+import { nextSealPath } from '../../src/keys/seal/server-seal.ts';
 import { node as nodeDeployment } from '../../src/server/front/node.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
 import { LiveSettings } from '../../src/server/settings/live.ts';
@@ -315,8 +316,8 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   const KeyId = (await kms(a).listKeys({})).Keys?.[0]?.KeyId;
   const { CiphertextBlob } = await kms(a).encrypt({ KeyId, Plaintext });
   const start = (seal: string) => cluster.add({ args: ['--seal', seal] });
-  const keep = ({ data }: TestServer, name: string): string => {
-    copyFileSync(join(data, 'next-seal'), join(folder, name));
+  const keep = (seal: string, name: string): string => {
+    copyFileSync(nextSealPath(seal), join(folder, name));
     return join(folder, name);
   };
   await runApproved(a.data, 'RotateSeal', {});
@@ -325,10 +326,10 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
     /next-seal is not in force yet: generation 2/,
   );
   await assert.rejects(
-    cluster.add({ data: a.data, args: ['--seal', join(a.data, 'next-seal')] }),
+    cluster.add({ data: a.data, args: ['--seal', nextSealPath(cluster.seal)] }),
     /lost with this node/,
   );
-  const rotating = keep(a, 'rotating-seal');
+  const rotating = keep(cluster.seal, 'rotating-seal');
   const installed = readFileSync(rotating);
   await a.stop();
   await assert.rejects(start(rotating), /nodes with the earlier one are running/);
@@ -355,7 +356,7 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   for (const node of [c, d]) await kms(node).decrypt({ CiphertextBlob });
   assert.deepEqual(readFileSync(rotating), installed);
   await assert.rejects(start(cluster.seal), /not the one/);
-  const final = keep(d, 'final-seal');
+  const final = keep(rotating, 'final-seal');
   assert.equal(openByFile(loadSeal(final).seal).former, undefined);
   const last = await start(final);
   await kms(last).decrypt({ CiphertextBlob });

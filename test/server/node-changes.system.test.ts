@@ -129,7 +129,7 @@ test('changed slots take effect only on a node that starts with the new file', a
   const slotsOf = async ({ data }: TestServer) =>
     (await callOperator(data, 'DescribeSeal', {})).Slots.map(({ Id }) => Id).sort();
   const restartWithNext = async (node: TestServer, seal: string) => {
-    copyFileSync(join(node.data, 'next-seal'), path(seal));
+    copyFileSync(path('next-seal'), path(seal));
     await node.stop();
     return start('b', ...common, '--config', path('b.yaml'), '--seal', path(seal));
   };

@@ -42,7 +42,5 @@ export const replacedPath = (data: string): string => join(data, 'replaced');
 /** The archive of a legal order (docs/internals/formats/order-archive.md). */
 export const orderArchivePath = (data: string, order: string): string =>
   join(data, 'orders', `${order}.tar.age`);
-/** On a node, the changed seal that the operator has yet to install. */
-export const nextSealPath = (data: string): string => join(data, 'next-seal');
 /** Occupies the space that a single server needs to start on a full disk. */
 export const startReservePath = (data: string): string => join(data, 'start-reserve');

@@ -1,5 +1,6 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { unpadded } from '../../base/text/printable.ts';
 import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
 import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
@@ -8,6 +9,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callUnchecked } from '../operator-client.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
+import { sealChangeOf } from '../seal/permit.ts';
 import { createFile } from './files.ts';
 
 export const withRequestOptions = optionGroup((command) =>
@@ -55,7 +57,14 @@ export async function draftRequest<Name extends OperatorName, const Given>(
     Requester: by,
     Reason: reason,
   });
-  return { file: JSON.parse(Request), needs: Needs };
+  const file: SignedFile = JSON.parse(Request);
+  const drafted = file.statement;
+  // Running a request permits its change of the seal, so a hostile front must not put one into the draft.
+  if (!isDeepStrictEqual(sealChangeOf(drafted.operation, drafted.input), sealChangeOf(operation, input)))
+    throw new Failure(
+      'The server drafted a change of the seal that you did not ask for. Treat it as compromised: SECURITY.md',
+    );
+  return { file, needs: Needs };
 }
 
 /**

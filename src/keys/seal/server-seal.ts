@@ -4,11 +4,11 @@
  * The seal has the root key, without which no stored key can be opened. Each of its slots is one way to open
  * it: a file, a program, or a quorum of custodians. A bad change could lock the operator out for good, so it
  * takes two calls. `prepare` builds the new seal in memory, and `apply` replaces the file, unless that was
- * changed from outside. A rotation keeps the earlier seal in a file of its own, for older backups.
+ * changed from outside. Both need a permit (permit.ts). A rotation keeps the earlier seal in a file of its own, for older backups.
  */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
@@ -27,10 +27,22 @@ import {
 import { dropFormerRoot } from './file/host-secret.ts';
 import { ShareCollector } from './file/quorum.ts';
 import { requireSoleUser } from './owner.ts';
+import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
-import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from './state.ts';
+import {
+  type BackupKey,
+  MAX_FAMILIES,
+  type SealChange,
+  type SealReply,
+  type SealRequest,
+  type SealState,
+  type SlotState,
+} from './state.ts';
 
 export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
+
+/** On a node, the changed seal that the operator has yet to install. The front cannot read that folder. */
+export const nextSealPath = (seal: string): string => join(dirname(seal), 'next-seal');
 
 export class ServerSeal {
   readonly #path: string;
@@ -49,7 +61,7 @@ export class ServerSeal {
   #backupKey: BackupKey | undefined;
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
-  #prepared: OpenSeal | undefined;
+  #prepared: { readonly change: SealChange; readonly next: OpenSeal } | undefined;
   readonly #nextPath: string | undefined;
   #next: SealState['Next'];
 
@@ -102,18 +114,31 @@ export class ServerSeal {
     }
   }
 
-  /** Rejects with advice for the operator. */
+  /** The request may be that of a hostile front. Rejects with advice for the operator. */
   async call(request: SealRequest): Promise<SealReply> {
     if (request.call === 'backup-key')
       return { ...this.describe(), BackupKey: assertDefined(this.#backupKey, 'backup key') };
-    if (request.call !== 'describe')
-      await this.#calls.run(async () => {
-        if (request.call === 'share') return this.#addShare(request.share);
-        if (request.call === 'check') return this.tryPrograms();
-        if (request.call === 'prepare') return this.#prepare(request);
-        return request.call === 'apply' ? this.#apply() : this.#finishRotation(request.families);
-      });
+    if (request.call !== 'describe') await this.#calls.run(async () => this.#run(request));
     return this.describe();
+  }
+
+  #run(request: SealRequest): Promise<void> | void {
+    switch (request.call) {
+      case 'share':
+        return this.#addShare(String(request.share));
+      case 'check':
+        return this.tryPrograms();
+      case 'prepare': {
+        const { call: _, ...change } = request;
+        return this.#prepare(change);
+      }
+      case 'apply':
+        return this.#apply();
+      case 'finish-rotation':
+        return this.#finishRotation(request.families);
+      default:
+        throw new SealError('refused', 'The seal has no such call.');
+    }
   }
 
   describe(): SealState {
@@ -192,6 +217,7 @@ export class ServerSeal {
     if (this.#isRotating)
       throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
+    requirePermit(this.#path, change);
     const { seal } = this.#loaded;
     if (change.change === 'rotate' && this.#nextPath === undefined) {
       requireSoleUser(this.#path, this.#data);
@@ -201,12 +227,14 @@ export class ServerSeal {
     const slots = seal.slots.map((slot) =>
       slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,
     );
-    this.#prepared = await changeSeal(closed({ ...seal, slots }, this.keys()), change, this.#settings());
+    const next = await changeSeal(closed({ ...seal, slots }, this.keys()), change, this.#settings());
+    this.#prepared = { change, next };
   }
 
   #apply(): void {
-    const next = assertDefined(this.#prepared, 'prepared seal');
+    const { change, next } = assertDefined(this.#prepared, 'prepared seal');
     this.#prepared = undefined;
+    unlinkSync(requirePermit(this.#path, change));
     const { generation, slots: before } = this.#loaded.seal;
     if (next.seal.generation > generation && this.#nextPath === undefined) {
       this.#requireUnchanged();
@@ -219,6 +247,9 @@ export class ServerSeal {
   }
 
   #finishRotation(families: readonly string[]): void {
+    if (!this.#isRotating) throw new SealError('refused', 'The seal is not being rotated.');
+    if (!Array.isArray(families) || families.length > MAX_FAMILIES || !families.every(isFamily))
+      throw new SealError('refused', `A rotation keeps the secrets of at most ${MAX_FAMILIES} cluster ids.`);
     const keys = dropFormerRoot(this.keys(), families);
     this.#write(closed({ ...this.#loaded.seal, rotated: Date.now() }, keys));
     if (this.#nextPath === undefined) return;
@@ -263,6 +294,8 @@ export class ServerSeal {
     if (this.#nextPath === undefined) requireReplaceable(this.#path);
   }
 }
+
+const isFamily = (name: unknown): boolean => typeof name === 'string' && /^[a-z0-9-]{1,32}$/.test(name);
 
 const describeFormer = ({ id, kind, generation, isOffDisk }: SealDocument['removed'][number]) => ({
   Id: id,

@@ -67,8 +67,8 @@ export type SealChange =
 
 /**
  * - `check`: runs the program of each slot, and records its problem.
- * - `prepare`: builds the changed seal and proves that it opens, but writes nothing.
- * - `apply`: writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
+ * - `prepare`: builds the changed seal and proves that it opens, but writes nothing. It needs a permit.
+ * - `apply`: spends the permit, and writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
  *   A node only writes `Next`, and keeps running with its seal.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
@@ -80,6 +80,9 @@ export type SealRequest =
   | ({ readonly call: 'prepare' } & SealChange)
   | { readonly call: 'apply' }
   | { readonly call: 'finish-rotation'; readonly families: readonly string[] };
+
+/** The most HSM families that a rotation keeps. Each adds about 100 bytes to the seal. */
+export const MAX_FAMILIES = 10_000;
 
 /** The key of a repository in a bucket, in base64, and the generation of the seal that it is derived from. */
 export interface BackupKey {

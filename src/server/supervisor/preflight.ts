@@ -5,9 +5,9 @@
 
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { journalPath, nextSealPath, nodePath, storePath } from '../../base/files/data-files.ts';
+import { journalPath, nodePath, storePath } from '../../base/files/data-files.ts';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
@@ -116,9 +116,9 @@ function checkNodeStart({ data, seal }: Settings): void {
       `The seal ${seal} does not exist. Give every node a copy of the same seal with --seal. ` +
         'For a new database, create one: lockholm seal create FILE',
     );
-  if (existsSync(nextSealPath(data)) && realpathSync(nextSealPath(data)) === realpathSync(seal))
+  if ([seal, realpathSync(seal)].some((path) => basename(path) === 'next-seal'))
     throw new Error(
-      `The seal ${seal} would be lost with this node. Copy it to where you keep the seal, and name that copy.`,
+      `The seal ${seal} is discarded at the next start, and would be lost with this node. Copy it over the seal, and name that.`,
     );
 }
 

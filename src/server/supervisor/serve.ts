@@ -1,10 +1,9 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
 
 import { existsSync, rmSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import { messageOf } from '../../base/errors.ts';
-import { nextSealPath } from '../../base/files/data-files.ts';
 import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { withDiskSpace } from '../../base/files/disk-space.ts';
@@ -18,7 +17,7 @@ import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { createSeal } from '../../keys/seal/create.ts';
 import { SealError } from '../../keys/seal/file/error.ts';
 import { recordSealUser } from '../../keys/seal/owner.ts';
-import { ServerSeal } from '../../keys/seal/server-seal.ts';
+import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
 import { isReplacing } from '../backup/recover/replace-data.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
@@ -85,8 +84,10 @@ export async function serve(
   );
   // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a
   // start.
-  const nextSeal = settings.store === null ? undefined : nextSealPath(data);
-  if (nextSeal !== undefined) rmSync(nextSeal, { force: true });
+  const nextSeal = settings.store === null ? undefined : nextSealPath(settings.seal);
+  // Version 0.3.0 wrote that file to the data folder, where the front could read it.
+  if (nextSeal !== undefined)
+    for (const path of [nextSeal, join(data, 'next-seal')]) rmSync(path, { force: true });
   const seal = new ServerSeal(settings.seal, read, nextSeal);
   if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
     unlock();
@@ -97,7 +98,7 @@ export async function serve(
   }
   if (seal.isRotating && settings.nodes > 1)
     throw new Error(
-      'The seal is in the middle of a rotation. Complete it with one start with --nodes 1, and install the file next-seal that this writes to the data folder.',
+      'The seal is in the middle of a rotation. Complete it with one start with --nodes 1, and install the file next-seal that this writes beside the seal.',
     );
   const nodes = (await placeNodes(settings, data)).map((place) => ({
     place,

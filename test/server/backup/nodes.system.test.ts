@@ -251,10 +251,10 @@ test('a repository in a bucket follows nodes through a rotation of the seal, and
   await addKeys(b);
 
   await callOperator(a.data, 'RotateSeal', {});
-  copyFileSync(join(a.data, 'next-seal'), path('rotating'));
+  copyFileSync(path('next-seal'), path('rotating'));
   await Promise.all([a.stop(), b.stop()]);
   const rotated = await cluster.add({ args: ['--seal', path('rotating')] });
-  copyFileSync(join(rotated.data, 'next-seal'), path('rotated'));
+  copyFileSync(path('next-seal'), path('rotated'));
   const other = await cluster.add({ args: ['--seal', path('rotated')] });
   await addObjects(other, 'after');
   await addKeys(other);

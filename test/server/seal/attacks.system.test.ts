@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { callUnchecked } from '../../../src/cli/operator-client.ts';
+import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { isHeld } from '../../../src/server/backup/recover/stored-hold.ts';
 import { ArchiveWriter, openArchive } from '../../../src/server/backup/repository/archive.ts';
@@ -24,6 +25,7 @@ const rotated = (data: string) => sealWhen(data, ({ Generation, Rotating }) => G
 /** Leaves the seal as a crash does that follows the first step of a rotation. */
 async function beginRotation(path: string): Promise<void> {
   const seal = new ServerSeal(path, () => ({ data: '', sealCommand: null, sealPkcs11: null }));
+  writePermit(path, { change: 'rotate' });
   await seal.call({ call: 'prepare', change: 'rotate' });
   await seal.call({ call: 'apply' });
 }

@@ -8,6 +8,7 @@ import { parseKeyUri } from '../../../src/base/crypto/pkcs11-uri.ts';
 import { encodeDocument, newFileSlot, type SealDocument } from '../../../src/keys/seal/file/document.ts';
 import { createSealFile, loadSeal, openByFile, requireOpened } from '../../../src/keys/seal/file/file.ts';
 import { hostSecretOf } from '../../../src/keys/seal/file/host-secret.ts';
+import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import type { NewSlot, SealChange } from '../../../src/keys/seal/state.ts';
 import { machineOf } from '../../../src/server/operator/custody/machine.ts';
@@ -37,6 +38,7 @@ beforeEach(() => {
 afterEach(() => rmSync(data, { recursive: true }));
 
 async function change(asked: SealChange) {
+  writePermit(path, asked);
   await seal.call({ call: 'prepare', ...asked });
   return seal.call({ call: 'apply' });
 }

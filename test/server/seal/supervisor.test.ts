@@ -20,9 +20,15 @@ import { openBackupKey } from '../../../src/keys/seal/backup-key.ts';
 import { createSeal } from '../../../src/keys/seal/create.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { recordSealUser, requireUnusedSeal, usersNotePath } from '../../../src/keys/seal/owner.ts';
+import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { requireSealOpens } from '../../../src/keys/seal/restore-check.ts';
 import { retiredPath, ServerSeal } from '../../../src/keys/seal/server-seal.ts';
-import type { NewSlot, SealChange } from '../../../src/keys/seal/state.ts';
+import {
+  MAX_FAMILIES,
+  type NewSlot,
+  type SealChange,
+  type SealRequest,
+} from '../../../src/keys/seal/state.ts';
 import { SealClient } from '../../../src/server/seal/client.ts';
 import type { Settings } from '../../../src/server/settings/settings.ts';
 import { shareOf, twoOfThree } from './commands.ts';
@@ -43,7 +49,10 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(data, { recursive: true }));
 
-const prepare = (asked: SealChange) => seal.call({ call: 'prepare', ...asked });
+function prepare(asked: SealChange) {
+  writePermit(path, asked);
+  return seal.call({ call: 'prepare', ...asked });
+}
 const change = (asked: SealChange) => prepare(asked).then(() => seal.call({ call: 'apply' }));
 const add = (slot: NewSlot) => change({ change: 'add', slot });
 const finishRotation = () => seal.call({ call: 'finish-rotation', families: [] });
@@ -96,6 +105,37 @@ for (const asked of [{ change: 'rotate' }, { change: 'add', slot: { Kind: 'file'
     await assert.rejects(prepare(asked), /replaced after the start/);
     assert.deepEqual([readFileSync(path), existsSync(retiredPath(path, 1))], [replacement, false]);
   });
+
+test('a change needs a permit for exactly that change, which expires and is spent', async () => {
+  const asked = { change: 'add', slot: twoOfThree } as const;
+  const ask = () => seal.call({ call: 'prepare', ...asked });
+  await assert.rejects(ask(), /No command has permitted/);
+  writePermit(path, { change: 'add', slot: { ...twoOfThree, Threshold: 3 } });
+  writePermit(`${path}-of-another-server`, asked);
+  writePermit(path, asked, Date.now() - 3_600_000);
+  await assert.rejects(ask(), /No command has permitted/);
+  await change(asked);
+  await assert.rejects(ask(), /No command has permitted/);
+});
+
+test('a prepared change is not applied once its command has withdrawn the permit', async () => {
+  const permit = writePermit(path, { change: 'rotate' });
+  await seal.call({ call: 'prepare', change: 'rotate' });
+  rmSync(permit);
+  await assert.rejects(seal.call({ call: 'apply' }), /No command has permitted/);
+  assert.equal(seal.describe().Generation, 1);
+});
+
+test('only a rotation can be finished, and only with a bounded list of cluster ids', async () => {
+  await assert.rejects(finishRotation(), /not being rotated/);
+  await change({ change: 'rotate' });
+  const before = readFileSync(path);
+  const tooMany = Array.from({ length: MAX_FAMILIES + 1 }, (_, i) => `cluster-${i}`);
+  for (const families of [tooMany, ['c'.repeat(33)], [{}], 'text'])
+    await assert.rejects(seal.call({ call: 'finish-rotation', families } as SealRequest), /at most/);
+  await assert.rejects(seal.call(JSON.parse('{"call": "other", "families": []}')), /no such call/);
+  assert.deepEqual(readFileSync(path), before);
+});
 
 test('a seal behind a symbolic link is not changed', async () => {
   await keepOnlyQuorum();

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/operator-client.ts';
+import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startNodes } from '../../support/nodes.ts';
 import { startPostgres } from '../../support/postgres.ts';
@@ -93,16 +94,16 @@ test('SIGTERM stops every node', async () => {
 });
 
 test('the seal is rotated in the way that the errors describe', async () => {
-  const install = ({ data }: TestServer) => copyFileSync(join(data, 'next-seal'), cluster.seal);
+  const install = () => copyFileSync(nextSealPath(cluster.seal), cluster.seal);
   const first = await cluster.add({ args: ['--nodes', '1'] });
   const { code, stderr } = await lockholm(['seal', 'rotate', '--yes', '--data', first.data], { cwd });
   assert.equal(code, 0, stderr);
-  install(first);
+  install();
   // A killed node leaves its row, which must not be taken for a running node.
   await first.kill();
   await assert.rejects(cluster.add(), /one start with --nodes 1, and install the file next-seal/);
   const second = await cluster.add({ args: ['--nodes', '1'] });
-  install(second);
+  install();
   await second.stop();
   const { data } = await cluster.add();
   assert.equal((await statusOf(data)).Nodes?.filter(({ State }) => State !== 'silent').length, 2);

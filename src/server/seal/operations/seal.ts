@@ -6,6 +6,7 @@ import { validationError } from '../../../base/errors.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import {
   type CallSeal,
+  MAX_FAMILIES,
   type NewSlot,
   newSlotShape,
   type SealChange,
@@ -109,7 +110,8 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy }: Seal
       audit: [],
       async run(_, call) {
         // The rotation cannot end without these rows, so a damaged one must stop it before it begins.
-        await hsmFamilies(rows);
+        if ((await hsmFamilies(rows)).length > MAX_FAMILIES)
+          throw validationError(`A seal cannot be rotated with more than ${MAX_FAMILIES} clusters of HSMs.`);
         return run({ change: 'rotate' }, call);
       },
     }),
