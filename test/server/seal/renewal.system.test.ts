@@ -105,7 +105,12 @@ test('after a rotation, new data is under no earlier key, old data is readable a
   succeeded(await s3('POST', `/files/open?${upload}`, { body }));
   written.set('/files/open', 'begun');
   // The new head is under the new bucket key, while the list of parts stays under the old one.
-  succeeded(await s3('PUT', '/files/first/parts?tagging', { body: TAGS, headers: { 'content-md5': hash('md5', TAGS, 'base64') } }));
+  succeeded(
+    await s3('PUT', '/files/first/parts?tagging', {
+      body: TAGS,
+      headers: { 'content-md5': hash('md5', TAGS, 'base64') },
+    }),
+  );
   await assertReadable();
 });
 
