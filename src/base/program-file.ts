@@ -9,6 +9,7 @@ export const programFolder = join(import.meta.dirname, '..');
 
 /** All entry points except `main`, which starts them. */
 export const programs = [
+  'base/processes/launcher',
   'keys/engine/main',
   'keys/hsm/main',
   'keys/hsm-host/main',

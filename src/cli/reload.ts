@@ -1,5 +1,6 @@
 import { realpath } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { retry } from '../base/scheduling/retry.ts';
 import type { ReloadedSettings } from '../server/operator/operations/reload-settings.ts';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
@@ -13,10 +14,24 @@ export function registerReload(program: Command): void {
     .description('reload the settings of a running server, and list those that need a restart');
   addServerOptions(command).action(async ({ data, config, json }) => {
     const reloaded = await callOperator(data, 'ReloadSettings', {});
+    if (reloaded.Changed.includes('lone-snapshots')) await awaitSandbox(data);
     if (json) printJson(reloaded);
     else print(textOf(reloaded));
     await requireSameFile(findSettingsFile(config), reloaded.SettingsFile);
   });
+}
+
+const RESTART_WAIT_MS = 60_000;
+
+/** A new folder is in force only once the front has restarted with a sandbox that covers it. */
+async function awaitSandbox(data: string): Promise<void> {
+  const deadline = performance.now() + RESTART_WAIT_MS;
+  const requireCovered = async () => {
+    const { Sandbox } = await callOperator(data, 'GetStatus', {});
+    const refused = Sandbox?.Refused.find(({ Setting }) => Setting === 'lone-snapshots');
+    if (refused) throw new Failure(`The sandbox refuses ${refused.Path}, which the setting lone-snapshots names.`);
+  };
+  await retry(requireCovered, { isTransient: () => performance.now() < deadline, pauseMs: 200 });
 }
 
 /** The server reloads its own file, so changes in another one have no effect. */

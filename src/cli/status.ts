@@ -85,6 +85,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['certificates', ...status.Certificates.map(({ Use, Expires }) => `${Use} until ${Expires}`)],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
+  ['sandbox', ...sandboxText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['audit log', ...journalText(status)],
@@ -150,6 +151,21 @@ function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
     ? ', beside the data: anyone with both can read everything'
     : '; an earlier seal with the slot file still opens the data';
   return `${Sealed ? 'SEALED' : 'open'}, a ${Seal.Kind} (${Seal.Path}${Seal.BesideData ? danger : ''})`;
+}
+
+function sandboxText({ Sandbox }: Status): readonly string[] {
+  if (Sandbox === undefined) return [];
+  const { State, Abi, Readable, Writable, Refused } = Sandbox;
+  if (State === 'off') return ['OFF: a flaw in the server could reveal the seal'];
+  if (State !== 'on') return ['NONE: this system offers no Landlock (docs/operate/sandbox.md)'];
+  const gaps = [
+    ...Readable.map((path) => `can READ ${path}`),
+    ...Writable.map((path) => `can WRITE ${path}`),
+  ].join(', ');
+  return [
+    `Landlock ABI ${Abi}: the front ${gaps || 'cannot read the seal, or write the settings or the program'}`,
+    ...Refused.map(({ Setting, Path }) => `REFUSED: ${Path}, which the setting ${Setting} names`),
+  ];
 }
 
 function domainText({ Domain }: Status): readonly string[] {

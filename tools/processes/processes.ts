@@ -51,7 +51,13 @@ export const processes: readonly Process[] = [
     opens: ['S3 objects'],
   },
   {
-    name: 'front, with its threads',
+    name: 'launcher',
+    entries: ['base/processes/launcher.ts'],
+    secrets: 'None. It enters [the sandbox](decisions/confinement.md), and becomes the front or the volume host.',
+    opens: [],
+  },
+  {
+    name: 'front, with its threads, confined',
     entries: [
       'server/front/main.ts',
       'server/platform/database/sqlite/worker.ts',
@@ -104,14 +110,14 @@ export const processes: readonly Process[] = [
     opens: ['PKCS#11 modules'],
   },
   {
-    name: 'volume host',
+    name: 'volume host, confined',
     entries: ['keys/volume-host/main.ts'],
     secrets:
       'The data keys and plaintext of attached volumes, and of snapshots that it reads, writes or copies. The pre-shared keys of attachments.',
     opens: ['volumes'],
   },
   {
-    name: 'process of a backup repository',
+    name: 'process of a backup repository, confined',
     entries: ['server/backup/repository/main.ts'],
     secrets:
       "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the audit log; tokens, objects and the blocks of encrypted volumes stay encrypted.",

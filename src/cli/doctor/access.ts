@@ -1,7 +1,7 @@
 /** Checks that others are kept out. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
 import { listIfExists } from '../../base/files/missing-files.ts';
 import { Validity } from '../../base/files/trust/validity.ts';
@@ -84,6 +84,40 @@ const dev: Check = (checkup) => {
   return access === undefined && needsServer(checkup);
 };
 
+/** From this version on, Landlock keeps a process from the sockets of service managers. */
+const SOCKETS_ABI = 9;
+const SANDBOX_PAGE = 'less docs/operate/sandbox.md';
+
+const sandbox: Check = (checkup) => {
+  const { settings, status, manager, command, set } = checkup;
+  const found = status?.Sandbox;
+  if (settings.sandbox === 'off' || found?.State === 'off')
+    return problem('The sandbox is off, so a flaw in the server could reveal the seal.', set('sandbox=on'));
+  if (found === undefined) return needsServer(checkup);
+  if (found.State !== 'on')
+    return note('This system offers no Landlock, so a flaw in the server could reveal the seal.', SANDBOX_PAGE);
+  const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
+  return [
+    ...found.Readable.map((path) =>
+      problem(
+        `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and lone-snapshots.`,
+        path === settings.seal
+          ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(`seal=SEAL-FOLDER/${basename(path)}`)}`
+          : `mv ${quoteForShell(path)} SEAL-FOLDER/`,
+      ),
+    ),
+    ...found.Writable.map((path) =>
+      problem(`The sandbox cannot protect ${path}. Keep it outside data, backup and lone-snapshots.`, SANDBOX_PAGE),
+    ),
+    ...found.Refused.map(({ Setting, Path }) =>
+      problem(`The sandbox refuses ${Path}, which the setting ${Setting} names.`, command('status')),
+    ),
+    found.Abi < SOCKETS_ABI &&
+      mayReachManager &&
+      note('On this kernel, the sandbox holds only in a container, or for a user without a login or root’s rights.', SANDBOX_PAGE),
+  ];
+};
+
 const facts: Check = ({ settings, status, command }) => {
   const missing = missingFacts(settings.facts);
   if (missing !== '')
@@ -146,4 +180,4 @@ const custodians: Check = async (checkup) => {
       );
 };
 
-export const accessChecks = { credentials, tls, proxies, anonymous, dev, facts, custodians };
+export const accessChecks = { credentials, tls, proxies, anonymous, dev, sandbox, facts, custodians };

@@ -1,9 +1,9 @@
 /** Runs the volume host as a child process. */
-import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
+import { type LaunchPlan, spawnConfined } from '../../base/processes/confinement.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
 import { killHung, type Liveness } from '../../base/processes/liveness.ts';
 import { makePair } from '../../base/processes/socket-pair.ts';
@@ -18,6 +18,8 @@ export interface VolumeProcessOptions {
   readonly data: string;
   /** The address for NBD clients. */
   readonly listen: { readonly host: string; readonly port: number };
+  /** Called at each start. Without a plan, the host is not confined. */
+  readonly sandbox?: () => LaunchPlan | undefined;
   /** Takes the front's end of each new pair, which is paused. */
   onPair(socket: Socket): void;
   readonly log: Log;
@@ -105,15 +107,12 @@ export class VolumeProcess {
   }
 }
 
-function spawnHost({ data, listen }: VolumeProcessOptions, lastExit: number | null) {
-  const flags = ['--disable-sigusr1', '--expose-gc'];
-  return spawn(
-    process.execPath,
-    [...flags, programFile('keys/volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
-    {
-      // Each pool that is being synced occupies a thread.
-      env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    },
-  );
+function spawnHost({ data, listen, sandbox }: VolumeProcessOptions, lastExit: number | null) {
+  return spawnConfined(sandbox?.(), {
+    flags: ['--disable-sigusr1', '--expose-gc'],
+    argv: [programFile('keys/volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
+    // Each pool that is being synced occupies a thread.
+    env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },
+    stdout: 'ignore',
+  });
 }

@@ -1,6 +1,7 @@
 /** Removes the files of a backup where they were written. */
 
 import { lstat, rm } from 'node:fs/promises';
+import { isRefusedBySandbox } from '../../base/processes/confined.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
 import type { BackupRecord } from './record.ts';
@@ -15,6 +16,12 @@ export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path
     throw new BackupError(
       'target',
       `backup ${id} is in ${path}. Remove that prefix with the store's own tools, and then say so: lockholm backup delete ${id} --gone`,
+    );
+  if (await isRefusedBySandbox(path))
+    throw new BackupError(
+      'target',
+      `backup ${id} is in ${path}, and the server's sandbox allows only the folders of the settings backup and lone-snapshots. ` +
+        `Remove it yourself, and then say so: lockholm backup delete ${id} --gone`,
     );
   if ((await backupIdAt(path)) !== id)
     throw new BackupError(

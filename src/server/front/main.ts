@@ -26,6 +26,7 @@ import { EnginePairs } from './engines.ts';
 import { Front } from './front.ts';
 import { createHsmHosts } from './hosts.ts';
 import { node } from './node.ts';
+import { watchSandbox } from './sandbox-watch.ts';
 import { singleServer } from './single-server.ts';
 import type { ServingFront } from './stages.ts';
 
@@ -79,6 +80,7 @@ const hsmHost = createHsmHosts(
   deployment.localHsmHosts(() => supervisor.hsmHostWanted()),
   log,
 );
+const stopWatchingSandbox = watchSandbox(live, log, () => void drain(false));
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
 async function halt({ message }: Error): Promise<void> {
@@ -90,6 +92,9 @@ async function halt({ message }: Error): Promise<void> {
 }
 
 async function drain(isStop: boolean): Promise<void> {
+  // This message too may arrive together with the initial settings.
+  await supervisor.settings;
+  stopWatchingSandbox();
   const graceMs = settings.drainTimeout * 1000;
   if (!isStop) await front?.close(graceMs);
   else if (front !== undefined) await supervisor.stopped(await front.stop(graceMs));

@@ -19,6 +19,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/monitor.ts';
+import type { SandboxStatus } from './sandbox.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
@@ -59,6 +60,7 @@ export interface ServerFacts {
   readonly facts: () => readonly Declared[];
   /** Returns the values that are in force. */
   readonly access?: () => AccessSettings;
+  readonly sandbox?: () => Promise<SandboxStatus>;
   /** The URL of metrics and probes, if they are served. */
   readonly adminEndpoint: string | undefined;
   /** The URL and endpoint of the bucket that has the content of objects, if any. */

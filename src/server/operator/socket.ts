@@ -2,6 +2,8 @@
  * Locates the operator's socket, for the server that creates it and the commands that connect to it:
  * docs/internals/decisions/subsystems.md#the-operators-service. Only the server's user and root may open it.
  */
+import { hash } from 'node:crypto';
+import { lstatSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { chmod, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
@@ -26,9 +28,9 @@ export async function placeOperatorSocket(
   data: string,
   listen: (path: string) => Promise<unknown>,
 ): Promise<() => Promise<void>> {
-  const place = join(data, SOCKET);
-  const folder = fits(place) ? data : await privateFolder(data);
+  const folder = prepareSocketFolder(data);
   const path = join(folder, SOCKET);
+  if (folder !== data) await replaceFileDurably(join(data, POINTER), `${JSON.stringify({ socket: path })}\n`, 0o600);
   // The temporary path is no longer than the final one, so it also fits into sun_path.
   const making = await mkdtemp(join(folder, 'o-'));
   try {
@@ -50,25 +52,26 @@ export async function findOperatorSocket(data: string): Promise<string | undefin
   const place = join(data, SOCKET);
   if (fits(place)) return place;
   const path = await readPointer(data);
-  if (path !== undefined && (await isPrivate(dirname(path), (await stat(data)).uid))) return path;
-  return undefined;
+  const folder = path === undefined ? undefined : await lstat(dirname(path)).catch(() => undefined);
+  return folder !== undefined && isPrivate(folder, (await stat(data)).uid) ? path : undefined;
 }
 
 /**
- * Returns a private temporary folder for the socket. The folder of an earlier start is reused if it is still
- * private.
+ * Returns the folder for the socket: the data folder, or a private temporary one, which it creates. The name
+ * follows from the data folder's path, so that the supervisor can allow it in the front's sandbox without
+ * believing the pointer file, which the front writes. A name that another user has taken is skipped.
  */
-async function privateFolder(data: string): Promise<string> {
-  const earlier = await readPointer(data);
-  const uid = (await stat(data)).uid;
-  if (earlier !== undefined && (await isPrivate(dirname(earlier), uid))) return dirname(earlier);
-  const folder = await mkdtemp(join(findTemporaryFolder(`lockholm-XXXXXX/${SOCKET}`), 'lockholm-'));
-  await replaceFileDurably(
-    join(data, POINTER),
-    `${JSON.stringify({ socket: join(folder, SOCKET) })}\n`,
-    0o600,
-  );
-  return folder;
+export function prepareSocketFolder(data: string): string {
+  if (fits(join(data, SOCKET))) return data;
+  const { uid } = statSync(data);
+  const nameOf = (attempt: number) => `lockholm-${hash('sha256', `${attempt} ${data}`).slice(0, 16)}`;
+  const parent = findTemporaryFolder(join(nameOf(0), SOCKET));
+  for (let attempt = 0; ; attempt += 1) {
+    const folder = join(parent, nameOf(attempt));
+    const found = lstatSync(folder, { throwIfNoEntry: false });
+    if (found === undefined) mkdirSync(folder, { mode: 0o700 });
+    if (found === undefined || isPrivate(found, uid)) return folder;
+  }
 }
 
 async function readPointer(data: string): Promise<string | undefined> {
@@ -88,11 +91,5 @@ function socketOf(text: string): string | undefined {
 /**
  * Any user can create a temporary folder, so trust one only if `uid` owns it and no other user has access.
  */
-async function isPrivate(folder: string, uid: number): Promise<boolean> {
-  try {
-    const found = await lstat(folder);
-    return found.isDirectory() && found.uid === uid && (found.mode & OTHERS) === 0;
-  } catch {
-    return false;
-  }
-}
+const isPrivate = (folder: Stats, uid: number): boolean =>
+  folder.isDirectory() && folder.uid === uid && (folder.mode & OTHERS) === 0;

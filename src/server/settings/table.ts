@@ -154,6 +154,15 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
   }),
   ...sealRows,
+  row('sandbox', {
+    takes: '<on|off>',
+    description: 'off: let the processes that serve clients read the seal: docs/operate/sandbox.md',
+    default: 'on',
+    parse: oneOf(['on', 'off']),
+    // The sandbox is entered before the custodians' rules can be read.
+    needsApproval: false,
+    isShared: false,
+  }),
   row('regions', {
     takes: '<names>',
     description: 'the Regions that are served, separated by commas; others are refused',

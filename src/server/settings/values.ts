@@ -70,6 +70,8 @@ export interface Settings extends ServiceSettings {
   readonly sealPkcs11: string | null;
   /** Absolute path of the folder with the seal's copy. The server never opens it. */
   readonly recoveryFolder: string | null;
+  /** Whether the kernel confines the front and the volume host, where it can. */
+  readonly sandbox: 'on' | 'off';
   readonly logLevel: Level;
   /** Bytes. */
   readonly journalSegmentSize: number;

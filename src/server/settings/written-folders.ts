@@ -13,7 +13,7 @@ import { isBucketUrl } from '../platform/bucket/settings.ts';
 import type { Settings } from './values.ts';
 
 /** The settings whose type could hold a path: free text, and lists. */
-type TextSetting = {
+export type TextSetting = {
   [Name in keyof Settings]: string extends Settings[Name]
     ? Name
     : Settings[Name] extends readonly unknown[]
@@ -24,10 +24,8 @@ type TextSetting = {
 /** `none`: the setting names no path, or one that the server only reads. */
 type Writes = 'none' | ((settings: Settings) => readonly NamedFolder[]);
 
-/** A new setting that could hold a path does not compile until it has a line here. */
-const writes: Readonly<Record<TextSetting, Writes>> = {
-  // Each subfolder can be a mount or a link. A node's database is PostgreSQL, which is measured there.
-  data: ({ data, store }) => [
+/** Each subfolder can be a mount or a link. A node's database is PostgreSQL, which is measured there. */
+export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] => [
     { id: store === null ? 'database' : 'data', folder: data },
     { id: 'journal', folder: journalPath(data) },
     { id: 'tiles', folder: join(data, TILES_FOLDER) },
@@ -36,7 +34,11 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
     { id: 'spare-images', folder: spareImagesPath(data) },
     ...volumeFolders(data),
     ...hsmFolders(data),
-  ],
+  ];
+
+/** A new setting that could hold a path does not compile until it has a line here. */
+const writes: Readonly<Record<TextSetting, Writes>> = {
+  data: dataFolders,
   // A changed seal is written beside the old one.
   seal: ({ seal }) => [{ id: 'seal', folder: dirname(seal) }],
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : [{ id: 'backup', folder: backup }]),

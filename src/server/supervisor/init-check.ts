@@ -9,13 +9,17 @@ import { childEnvironment } from '../../base/processes/environment.ts';
 import { programFile } from '../../base/program-file.ts';
 import { InitError } from '../operator/init/error.ts';
 
-/** Rejects with InitError if the file, or a file of the folder, is wrong or could not be checked. */
-export async function checkInit(path: string): Promise<void> {
+/**
+ * Returns the paths of the init files, and of the files that they name. Rejects with InitError if the file,
+ * or a file of the folder, is wrong or could not be checked.
+ */
+export async function checkInit(path: string): Promise<readonly string[]> {
   const program = programFile('server/operator/init/check-main');
   const child = spawn(process.execPath, ['--disable-sigusr1', program, path], {
     env: childEnvironment(),
     stdio: ['inherit', 'pipe', 'inherit'],
   });
-  const [problems, [code, signal]] = await Promise.all([text(child.stdout), once(child, 'close')]);
-  if (code !== 0) throw new InitError([problems || `${path}: its check ended with ${signal ?? code}`]);
+  const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, 'close')]);
+  if (code !== 0) throw new InitError([output || `${path}: its check ended with ${signal ?? code}`]);
+  return JSON.parse(output) as readonly string[];
 }

@@ -26,10 +26,13 @@ import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from '../startup/endpoint.ts';
 import { checkInit } from './init-check.ts';
 
-/** Runs the checks that only read. Rejects with advice for the operator. */
-export async function checkEveryStart(settings: Settings): Promise<void> {
+/**
+ * Runs the checks that only read, and returns the files that the setting `init` leads to. Rejects with advice
+ * for the operator.
+ */
+export async function checkEveryStart(settings: Settings): Promise<{ readonly initFiles: readonly string[] }> {
   findTemporaryFolder();
-  if (settings.init !== null) await checkInit(settings.init);
+  const initFiles = settings.init === null ? [] : await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);
   if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data)) {
@@ -40,6 +43,7 @@ export async function checkEveryStart(settings: Settings): Promise<void> {
   }
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
+  return { initFiles };
 }
 
 /**

@@ -19,6 +19,7 @@ import { hostIdPath, VOLUME_HOST, volumesPath } from '../../keys/volume-host/lay
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
+import { frontPlan, isSandboxed, volumeHostPlan } from './front-sandbox.ts';
 import { ensureMachineId } from './machine-id.ts';
 
 const log = createLog('volume-machine');
@@ -41,6 +42,7 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
   const host: VolumeProcess = new VolumeProcess({
     data,
     listen: volumeAddress(settings),
+    sandbox: () => (isSandboxed(settings) ? volumeHostPlan(frontPlan({ ...settings, data })) : undefined),
     onPair: (pair) => listener.join(pair),
     log,
     backoff: defaultBackoff,

@@ -9,6 +9,7 @@ import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { withDiskSpace } from '../../base/files/disk-space.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { assertDefined } from '../../base/ids.ts';
+import type { LaunchPlan } from '../../base/processes/confinement.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
 import { programFile } from '../../base/program-file.ts';
 import type { JsonObject } from '../../base/text/json.ts';
@@ -19,6 +20,7 @@ import { SealError } from '../../keys/seal/file/error.ts';
 import { recordSealUser } from '../../keys/seal/owner.ts';
 import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
 import { isReplacing } from '../backup/recover/replace-data.ts';
+import { prepareSocketFolder } from '../operator/socket.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { backupBucket } from '../settings/backup.ts';
@@ -28,6 +30,7 @@ import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import { removeAbandonedScratch } from './drill-scratch.ts';
+import { frontPlan, isSandboxed } from './front-sandbox.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import {
   checkEveryStart,
@@ -55,10 +58,11 @@ const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEn
     : {};
 
 /** Returns how a supervisor starts a front with these settings. */
-export const frontProgram = (settings: Settings) => ({
+export const frontProgram = (settings: Settings, plan: (current: Settings) => LaunchPlan = frontPlan) => ({
   main: programFile('server/front/main'),
   argv: [],
   settings: plainData(settings),
+  sandbox: (current: JsonObject) => (isSandboxed(settings) ? plan(current as unknown as Settings) : undefined),
   env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
 });
 
@@ -71,7 +75,7 @@ export async function serve(
   read: () => Settings,
   settingsFile: () => string | undefined,
 ): Promise<RunningServer> {
-  await checkEveryStart(settings);
+  const { initFiles } = await checkEveryStart(settings);
   requireTlsFiles(settings);
   await checkFirstStart(settings);
   const { data, unlock } = await withDiskSpace(
@@ -108,10 +112,15 @@ export async function serve(
     if (!settings.dev) recordSealUser(settings.seal, data);
     return assertDefined(first, 'node');
   });
+  const plan = (current: Settings) =>
+    frontPlan(current, settingsFile(), [
+      ...initFiles.map((path) => ({ setting: 'init', path, access: 'file' }) as const),
+      { setting: 'data', path: prepareSocketFolder(current.data), access: 'write' },
+    ]);
   let refusal: string | undefined;
   const supervisor = superviseNodes(
     nodes.map(({ place, ready }) => ({
-      front: frontProgram({ ...settings, ...place }),
+      front: frontProgram({ ...settings, ...place }, plan),
       data: place.data,
       seal,
       volumeListen: volumeAddress(settings),

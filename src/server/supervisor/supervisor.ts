@@ -6,12 +6,13 @@
  * asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop, the front
  * goes first, because it needs the others to answer its pending requests and to complete the backup.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { isatty } from 'node:tty';
 import { messageOf } from '../../base/errors.ts';
 import { type BackoffOptions, defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
+import { type LaunchPlan, spawnConfined } from '../../base/processes/confinement.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../../base/processes/liveness.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { createLog, type Log } from '../../base/wire/process-log.ts';
@@ -24,6 +25,7 @@ import type { DrillCounts } from '../backup/drill-record.ts';
 import type { Reloaded } from '../settings/live.ts';
 import { type Addresses, isFromFront, type ToFront } from '../startup/ipc.ts';
 import { Engines } from './engines.ts';
+import { volumeHostPlan } from './front-sandbox.ts';
 
 export interface SupervisorOptions {
   readonly front: {
@@ -35,6 +37,10 @@ export interface SupervisorOptions {
      */
     readonly settings: JsonObject;
     readonly env: Readonly<NodeJS.ProcessEnv>;
+    /** Called at each start, with the settings that the front gets. Without a plan, it is not confined. */
+    readonly sandbox?: (settings: JsonObject) => LaunchPlan | undefined;
+    /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
+    readonly launcher?: string;
   };
   /** The data folder, for the files of HSMs and volumes. */
   readonly data: string;
@@ -127,6 +133,8 @@ class Running implements Supervisor {
   readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.reload();
   /** The settings for the next start of the front. */
   #settings: JsonObject;
+  /** The plan of the present front. */
+  #sandbox: LaunchPlan | undefined;
   #stopping = false;
   /** Pending while the front and the engines are restarted with other root keys. */
   #restart: Promise<void> | undefined;
@@ -157,6 +165,7 @@ class Running implements Supervisor {
     this.#volumes = new VolumeProcess({
       data: options.data,
       listen: options.volumeListen ?? { host: '127.0.0.1', port: 0 },
+      sandbox: () => this.#sandbox && volumeHostPlan(this.#sandbox),
       onPair: (socket) => this.#sendToFront({ type: 'volume-host' }, socket),
       log: this.#log,
       backoff,
@@ -256,11 +265,10 @@ class Running implements Supervisor {
   }
 
   #spawnFront(): ChildProcess {
-    const { main, argv, env } = this.#options.front;
-    const front = spawn(process.execPath, [...FRONT_FLAGS, main, ...argv], {
-      env,
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
+    const { main, argv, env, sandbox, launcher } = this.#options.front;
+    this.#sandbox = sandbox?.(this.#settings);
+    const program = { flags: FRONT_FLAGS, argv: [main, ...argv], env, stdout: 'inherit' } as const;
+    const front = spawnConfined(this.#sandbox, program, launcher);
     const first: ToFront = { type: 'settings', settings: this.#settings, wasReady: this.#wasReady };
     // Sending to a front that just ended fails here, before its `exit` event.
     front.send(first, undefined, {}, () => undefined);

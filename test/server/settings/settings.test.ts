@@ -28,6 +28,7 @@ test('defaults need no file', () => {
     sealCommand: null,
     sealPkcs11: null,
     recoveryFolder: null,
+    sandbox: 'on',
     regions: [],
     logLevel: 'info',
     journalBudget: 1024 ** 3,

@@ -6,10 +6,10 @@
  * data is kept, because it may have objects that are in no point.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, readlink, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replacedPath } from '../../../base/files/data-files.ts';
-import { syncFolder } from '../../../base/files/durable-file.ts';
+import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 
 /** These are the server's state. The seal, certificates, settings and locks stay. */
 const STATE =
@@ -38,8 +38,17 @@ export async function replaceData(data: string): Promise<void> {
 }
 
 async function moveEntries(from: string, to: string, isMoved: (name: string) => boolean): Promise<void> {
-  for (const name of (await readdir(from)).filter(isMoved)) await rename(join(from, name), join(to, name));
+  for (const entry of await readdir(from, { withFileTypes: true })) {
+    const move = entry.isSymbolicLink() ? recordLink : rename;
+    if (isMoved(entry.name)) await move(join(from, entry.name), join(to, entry.name));
+  }
   for (const folder of [to, from]) await syncFolder(folder);
+}
+
+/** The sandbox forbids moving a symbolic link, so a file with its target takes its place. */
+async function recordLink(link: string, to: string): Promise<void> {
+  await replaceFileDurably(`${to}.link`, `${await readlink(link)}\n`, 0o600);
+  await rm(link);
 }
 
 /** Returns warnings for custody reports. */

@@ -10,6 +10,7 @@ import { syncFolder } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import type { CallProcess } from '../../../base/processes/call-process.ts';
+import { isRefusedBySandbox } from '../../../base/processes/confined.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
@@ -176,13 +177,15 @@ export class LoneSnapshots {
     const { rows, clock } = this.#source;
     const { id, path, created } = record;
     const isComplete = (await backupIdAt(path)) === id;
-    await rm(partialPath(record), { recursive: true, force: true });
+    // The setting lone-snapshots may have named another folder when the snapshot began.
+    const isOutOfReach = (await isRefusedBySandbox(partialPath(record))) || (await isRefusedBySandbox(path));
+    if (!isOutOfReach) await rm(partialPath(record), { recursive: true, force: true });
     const stored = assertDefined(await getBackup(rows, id), 'record');
     const complete = { ...stored.value, status: 'Complete', completed: clock.now() } as const;
     const { host } = record.writer ?? {};
     // The files on another machine cannot be removed from here, so the custody report must still count them.
-    const mayRemain = host !== undefined && host !== this.#writer?.host;
-    const loss = `${failure}, so it may be incomplete: remove it on ${host}, then run lockholm backup delete --gone`;
+    const mayRemain = isOutOfReach || (host !== undefined && host !== this.#writer?.host);
+    const loss = `${failure}, so it may be incomplete: remove it on ${host ?? hostname()}, then run lockholm backup delete --gone`;
     const change = backupTable.update(
       stored,
       isComplete || mayRemain
@@ -228,6 +231,10 @@ async function backupTarget(
     throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
   if (!isWithin(await realpath(allowed).catch(() => allowed), parent))
     throw refuse(`${target} is not below ${allowed}, which the setting lone-snapshots names`);
+  if (await isRefusedBySandbox(parent))
+    throw refuse(
+      `The server's sandbox does not cover ${allowed} yet, which the setting lone-snapshots names: try again in a few seconds`,
+    );
   const name = basename(target);
   if (name.startsWith(basename(seal)) && parent === (await realpath(dirname(seal)).catch(() => undefined)))
     throw refuse(`${target} is beside the seal, whose rotation may need that name: choose another place`);

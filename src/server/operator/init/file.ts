@@ -4,7 +4,7 @@
  */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import {
   type Document,
   isNode,
@@ -39,6 +39,18 @@ export function readInit(path: string): readonly InitPart[] {
   for (const part of parts) problems.push(...problemsOf(part));
   if (problems.length > 0) throw new InitError(problems);
   return parts;
+}
+
+/** Returns the init files at the path, and the files that their items name. Throws InitError. */
+export function filesReadFor(path: string): readonly string[] {
+  const named = readInit(path).flatMap(({ document, folder }) =>
+    sections.flatMap((section) =>
+      itemsOf(document, section)
+        .flatMap((item) => section.files?.(item) ?? [])
+        .map((file) => resolve(folder, file)),
+    ),
+  );
+  return [...new Set([...filesOf(path), ...named])];
 }
 
 function filesOf(path: string): readonly string[] {

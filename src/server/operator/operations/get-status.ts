@@ -18,6 +18,7 @@ import { isAlive } from '../../platform/database/nodes.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
+import { sandboxShape } from '../sandbox.ts';
 
 export type Status = ValueOf<typeof output>;
 
@@ -72,6 +73,7 @@ const output = structure(
      */
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     SealState: sealShape,
+    Sandbox: sandboxShape,
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
     /** Absent while the slow engine cannot answer. */
@@ -114,7 +116,7 @@ const output = structure(
     Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
     ...hsmStatusMembers,
   },
-  ['Access', 'AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
+  ['Access', 'AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket', 'Sandbox'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -171,6 +173,7 @@ export const getStatus = (parts: OperatorParts) =>
           BesideData: hasKeyInClearIn(server.data, seal),
         },
         SealState: seal,
+        ...(server.sandbox && { Sandbox: await server.sandbox() }),
         ...state,
         Engines: parts.engines().map(({ lane, session, restarts }) => ({
           Lane: lane,

@@ -59,6 +59,7 @@ export const sections: readonly InitSection<InitBucket>[] = [
     item: bucket,
     secrets: [],
     devOnly: {},
+    files: ({ objects = [] }) => objects.flatMap(({ file }) => file ?? []),
     *problems({ policy, objects = [] }, at, folder) {
       yield* policyProblems([...at, 'policy'], policy, 'resource');
       for (const [i, { text, base64, file }] of objects.entries()) {

@@ -1,0 +1,34 @@
+/** What a process can find out about its own sandbox. */
+import { access, constants, open } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Confinement, RESULT_VARIABLE } from './confinement.ts';
+
+const result = process.env[RESULT_VARIABLE];
+/** It is undefined if this process was started without the launcher. */
+export const ownConfinement = result === undefined ? undefined : (JSON.parse(result) as Confinement);
+
+const WAIT_MS = 500;
+/** There is one attempt at a time for each path, so that a hung mount blocks only one thread of the pool. */
+const attempts = new Map<string, Promise<boolean>>();
+
+/** Whether the sandbox keeps this process from opening a file or folder. A path that hangs is not refused. */
+export async function isRefusedBySandbox(path: string): Promise<boolean> {
+  if (!ownConfinement?.abi) return false;
+  const attempt = attempts.get(path) ?? tryOpening(path).finally(() => attempts.delete(path));
+  attempts.set(path, attempt);
+  return Promise.race([attempt, delay(WAIT_MS, false, { ref: false })]);
+}
+
+/** Landlock does not restrict access(2), which therefore shows whether the file's mode is the cause. */
+async function tryOpening(path: string): Promise<boolean> {
+  try {
+    await (await open(path, constants.O_RDONLY | constants.O_NONBLOCK)).close();
+    return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return false;
+    return access(path, constants.R_OK).then(
+      () => true,
+      () => false,
+    );
+  }
+}

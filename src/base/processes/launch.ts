@@ -1,0 +1,64 @@
+/**
+ * Enters the sandbox, measures it, and becomes the program in the arguments. Landlock restricts only the
+ * calling thread, and Node has others from its start. `execve` ends those, so every thread of the program is
+ * restricted.
+ */
+import { closeSync, constants, openSync, rmSync } from 'node:fs';
+import { flushCompileCache } from 'node:module';
+import { dirname, join } from 'node:path';
+import { withoutWarnings } from '../ffi.ts';
+import { type Confinement, type LaunchPlan, PLAN_VARIABLE, RESULT_VARIABLE } from './confinement.ts';
+import { keepAcrossExec, landlockAbi, restrictThread } from './landlock.ts';
+import { openRules } from './ruleset.ts';
+
+const CHANNEL_FD = 3;
+
+/** Uses the rights of Landlock up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
+export async function launch(abi = landlockAbi()): Promise<void> {
+  const { [PLAN_VARIABLE]: plan = '', ...env } = process.env;
+  const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);
+  keepAcrossExec(CHANNEL_FD);
+  withoutWarnings(() =>
+    process.execve?.(process.execPath, [process.execPath, ...process.execArgv, ...process.argv.slice(2)], {
+      ...env,
+      NODE_CHANNEL_FD: String(CHANNEL_FD),
+      [RESULT_VARIABLE]: JSON.stringify(result),
+    }),
+  );
+}
+
+const UNCONFINED: Confinement = { abi: 0, readable: [], writable: [], refused: [] };
+
+async function confine(plan: LaunchPlan, abi: number): Promise<Confinement> {
+  const { rules, secrets, granted } = await openRules(plan);
+  // The program may only read the cache, and `execve` skips the flush at exit.
+  flushCompileCache();
+  restrictThread(rules, abi);
+  // The calls below MUST be synchronous, because the threads of the pool are not restricted.
+  const readable = secrets.filter((path) => canOpen(path, constants.O_RDONLY));
+  const hidden = secrets.filter((path) => !readable.includes(path));
+  return {
+    abi,
+    readable,
+    writable: [...hidden, ...plan.trusted].filter(canWrite),
+    refused: granted.filter((path) => !canOpen(path, constants.O_RDONLY)),
+  };
+}
+
+function canOpen(path: string, flags: number): boolean {
+  try {
+    closeSync(openSync(path, flags | constants.O_NONBLOCK, 0o600));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A file that is missing or read-only can still be replaced by a process that can write to its folder. */
+function canWrite(path: string): boolean {
+  if (canOpen(path, constants.O_WRONLY)) return true;
+  const trial = join(dirname(path), `.lockholm-trial-${process.pid}`);
+  if (!canOpen(trial, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL)) return false;
+  rmSync(trial, { force: true });
+  return true;
+}

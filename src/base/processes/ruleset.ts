@@ -1,0 +1,117 @@
+/**
+ * Chooses the files and folders that get a rule.
+ *
+ * A rule belongs to an inode, and a renewed certificate is a new one. So a file is granted through its
+ * folder, and through the folder that its link leads to. But Landlock cannot hide one file of a granted
+ * folder. If that folder has a seal, the file alone is granted, and its renewal takes a new process. Likewise
+ * a system folder that has a seal is granted entry by entry.
+ */
+import { openSync, readFileSync } from 'node:fs';
+import { readdir, realpath, stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isWithin } from '../files/disks.ts';
+import { programFolder } from '../program-file.ts';
+import type { Access, LaunchPlan, Need } from './confinement.ts';
+import type { Rule } from './landlock.ts';
+
+type Place = Pick<Need, 'path' | 'access'>;
+const places = (access: Access, ...paths: readonly string[]) => paths.map((path) => ({ path, access }));
+
+/** A clone's top folder is not granted, because `npm run up` keeps its data there. */
+const PACKAGE_PARTS = ['package.json', 'node_modules', 'console'];
+
+/** What Node and the program need. They can only read the compile cache, which other processes load too. */
+function commonPlaces(): readonly Place[] {
+  const cache = process.env.NODE_COMPILE_CACHE;
+  return [
+    ...places('run', '/usr', '/lib', '/lib64', '/nix/store', ...mappedFiles()),
+    ...places('read', '/etc', '/proc', '/sys', '/dev/urandom', ...(cache ? [resolve(cache)] : [])),
+    ...places('read', programFolder, ...PACKAGE_PARTS.map((name) => join(programFolder, '..', name))),
+    ...places('write', '/dev/null'),
+    // The C library asks these services for the names of hosts and users.
+    ...places('connect', '/run/systemd/resolve', '/run/nscd', '/run/avahi-daemon', '/var/lib/sss/pipes'),
+  ];
+}
+
+/** Returns Node and its shared libraries, wherever they are installed: proc_pid_maps(5). */
+function mappedFiles(): readonly string[] {
+  const lines = readFileSync('/proc/self/maps', 'utf8').split('\n');
+  const code = lines.filter((line) => line.includes(' r-xp ') && line.includes('/'));
+  return [...new Set([process.execPath, ...code.map((line) => line.slice(line.indexOf('/')))])];
+}
+
+/** A mount that hangs, such as a backup's, gets no rule after this time. It must not stop the server. */
+const MOUNT_WAIT_MS = 3000;
+const orElse = <T, U>(work: Promise<T>, fallback: U): Promise<T | U> =>
+  Promise.race([work.catch(() => fallback), delay(MOUNT_WAIT_MS, fallback)]);
+
+interface Found extends Place {
+  readonly isFolder: boolean;
+}
+
+/** Resolves the links in a path. Returns nothing if it does not exist. */
+async function find({ path, access }: Place): Promise<Found[]> {
+  const real = await realpath(path).catch(() => undefined);
+  const stats = real === undefined ? undefined : await stat(real).catch(() => undefined);
+  return real === undefined || stats === undefined ? [] : [{ path: real, access, isFolder: stats.isDirectory() }];
+}
+
+/** Returns the real paths of the existing files whose paths start with this one. */
+async function findSecrets(path: string): Promise<readonly string[]> {
+  const names = await readdir(dirname(path)).catch(() => [basename(path)]);
+  const paths = names.filter((name) => name.startsWith(basename(path))).map((name) => join(dirname(path), name));
+  const found = await Promise.all(places('file', ...paths).map(find));
+  return found.flat().flatMap((each) => (each.isFolder ? [] : each.path));
+}
+
+const hasSecret = (folder: string, secrets: readonly string[]): boolean =>
+  secrets.some((secret) => isWithin(secret, folder));
+
+/** Replaces a folder that has a secret by its entries, without the secret and the subfolder that it is in. */
+async function withoutSecrets(place: Found, secrets: readonly string[]): Promise<readonly Found[]> {
+  if (!hasSecret(place.path, secrets)) return [place];
+  if (!place.isFolder) return [];
+  const kept: Found[] = [];
+  for (const entry of await readdir(place.path, { withFileTypes: true })) {
+    const path = join(place.path, entry.name);
+    if (entry.isSymbolicLink() || secrets.some((secret) => dirname(secret) === path)) continue;
+    kept.push(...(await withoutSecrets({ ...place, path, isFolder: entry.isDirectory() }, secrets)));
+  }
+  return kept;
+}
+
+async function placesFor(need: Need, secrets: readonly string[]): Promise<readonly Found[]> {
+  const found = await find(need);
+  if (need.access !== 'file') return found;
+  // An init file can be a folder of them.
+  if (found[0]?.isFolder) return [{ ...found[0], access: 'list' }];
+  const folders = places('file', ...[need, ...found].map(({ path }) => dirname(path)));
+  const foundFolders = (await Promise.all(folders.map(find))).flat();
+  return [...found, ...foundFolders.filter(({ path }) => !hasSecret(path, secrets))];
+}
+
+/** O_PATH in open(2), on x86-64 and arm64. It needs no permission on the file itself. */
+const O_PATH = 0o10000000;
+
+function openRule({ path, access, isFolder }: Found): readonly Rule[] {
+  try {
+    return [{ fd: openSync(path, O_PATH), access, isFolder }];
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the rules, the files that the plan's secrets stand for, and the paths of the needs that have a rule. */
+export async function openRules(plan: LaunchPlan) {
+  const foundSecrets = await Promise.all(plan.secrets.map((path) => orElse(findSecrets(path), [])));
+  const secrets = [...new Set(foundSecrets.flat())];
+  const common = (await Promise.all(commonPlaces().map(find))).flat();
+  const allowed = await Promise.all(common.map((place) => withoutSecrets(place, secrets)));
+  const needed = await Promise.all(plan.needs.map((need) => orElse(placesFor(need, secrets), [])));
+  return {
+    rules: [...allowed, ...needed].flat().flatMap(openRule),
+    secrets,
+    granted: plan.needs.filter((_, index) => needed[index]?.length).map(({ path }) => path),
+  };
+}

@@ -1,0 +1,36 @@
+/**
+ * Keeps the sandbox in step with the machine. Its rules belong to inodes and can never be widened. So they
+ * miss a disk that is mounted later or again, a folder that is replaced, and one that a reload names. When
+ * the front is refused a path of its settings, it ends, and the supervisor starts the next with fresh rules.
+ */
+import type { Log } from '../../base/log.ts';
+import { ownConfinement } from '../../base/processes/confined.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
+import { findRefusedNeeds } from '../operator/sandbox.ts';
+import type { LiveSettings } from '../settings/live.ts';
+
+const POLL_MS = 2000;
+
+/** Calls `restart` once if fresh rules would help. Returns a function that ends the watch. */
+export function watchSandbox(live: LiveSettings, log: Log, restart: () => void): () => void {
+  if (ownConfinement === undefined) return () => undefined;
+  const { abi, refused } = ownConfinement;
+  if (abi === 0) {
+    log.warn('the front has no sandbox, because this system offers no Landlock: docs/operate/sandbox.md');
+    return () => undefined;
+  }
+  let isWatching = true;
+  const stopPolling = repeat(POLL_MS, async () => {
+    const need = (await findRefusedNeeds(live.current)).find(({ path }) => !refused.includes(path));
+    if (need === undefined || !isWatching) return;
+    stop();
+    const { setting, path } = need;
+    log.warn('the front restarts, because its sandbox does not cover the path of a setting yet', { setting, path });
+    restart();
+  });
+  function stop(): void {
+    isWatching = false;
+    stopPolling();
+  }
+  return stop;
+}

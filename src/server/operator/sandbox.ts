@@ -1,0 +1,43 @@
+/** The state of the front's sandbox: docs/operate/sandbox.md. */
+
+import { count, listOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
+import { isRefusedBySandbox, ownConfinement } from '../../base/processes/confined.ts';
+import type { Need } from '../../base/processes/confinement.ts';
+import { frontNeeds } from '../settings/front-needs.ts';
+import type { Settings } from '../settings/settings.ts';
+
+export const sandboxShape = structure({
+  /** `on`, `off` by the settings, or `unavailable` on this system. */
+  State: text,
+  /** The version of Landlock, or 0. */
+  Abi: count,
+  /** The seals that the front could read at its start. */
+  Readable: listOf(text),
+  /** The seals, settings and programs that it could write. */
+  Writable: listOf(text),
+  /** The paths that the settings name, and that the sandbox refuses now. */
+  Refused: listOf(structure({ Setting: text, Path: text })),
+});
+export type SandboxStatus = ValueOf<typeof sandboxShape>;
+
+/** Their files are opened at the start, so a later replacement does not concern a running front. */
+const OPENED_AT_START = ['data', 'init', 'attestation-roots'];
+
+/** Returns the needs that the sandbox refuses now. */
+export async function findRefusedNeeds(settings: Settings): Promise<readonly Need[]> {
+  const needs = frontNeeds(settings).filter(({ setting }) => !OPENED_AT_START.includes(setting));
+  const isRefused = await Promise.all(needs.map(({ path }) => isRefusedBySandbox(path)));
+  return needs.filter((_, index) => isRefused[index]);
+}
+
+export async function describeSandbox(settings: Settings): Promise<SandboxStatus> {
+  const { abi = 0, readable = [], writable = [] } = ownConfinement ?? {};
+  const isOff = settings.sandbox === 'off' || settings.dev;
+  return {
+    State: abi > 0 ? 'on' : isOff ? 'off' : 'unavailable',
+    Abi: abi,
+    Readable: [...readable],
+    Writable: [...writable],
+    Refused: (await findRefusedNeeds(settings)).map(({ setting, path }) => ({ Setting: setting, Path: path })),
+  };
+}

@@ -1,0 +1,96 @@
+/** The files and folders that the front's sandbox must allow, computed from its settings. */
+
+import { resolve } from 'node:path';
+import type { Access, Need } from '../../base/processes/confinement.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
+import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
+import { settingRows } from './table.ts';
+import type { Settings } from './values.ts';
+import { dataFolders, type TextSetting } from './written-folders.ts';
+
+type Place = Pick<Need, 'path' | 'access'>;
+
+/** `none`: the setting names no path, or one that only other processes open. */
+type Needs = 'none' | ((settings: Settings) => readonly Place[]);
+
+const places = (access: Access, ...paths: readonly (string | null | undefined)[]): readonly Place[] =>
+  paths.flatMap((path) => (path ? { path, access } : []));
+
+/** A new setting that could hold a path does not compile until it has a line here. */
+const needs: Readonly<Record<TextSetting, Needs>> = {
+  data: (settings) => places('write', ...dataFolders(settings).map(({ folder }) => folder)),
+  backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : places('write', backup)),
+  loneSnapshots: ({ loneSnapshots }) => places('write', loneSnapshots),
+  // The custody report looks whether the seal's copy is still on the machine.
+  recoveryFolder: ({ recoveryFolder }) => places('list', recoveryFolder),
+  store: ({ store }) => (store === null ? [] : databasePlaces(store)),
+
+  attestationRoots: ({ attestationRoots }) => places('file', attestationRoots),
+  backupCa: ({ backupCa }) => places('file', backupCa),
+  backupCredentials: ({ backupCredentials }) => places('file', backupCredentials),
+  hsmHostKey: ({ hsmHost, hsmHostKey }) => (hsmHost === null ? [] : places('file', hsmHostKey)),
+  hsmHosts: ({ hsmHosts }) => places('file', ...hsmHosts.map(({ key }) => key)),
+  init: ({ init }) => places('file', init),
+  objectsCa: ({ objectsCa }) => places('file', objectsCa),
+  objectsCredentials: ({ objectsCredentials }) => places('file', objectsCredentials),
+  storePasswordFile: ({ storePasswordFile }) => places('file', storePasswordFile),
+  tlsCert: ({ tlsCert }) => places('file', tlsCert),
+  tlsKey: ({ tlsKey }) => places('file', tlsKey),
+  volumeHostKey: ({ volumeHost, volumeHostKey }) => (volumeHost === null ? [] : places('file', volumeHostKey)),
+  xksClientCa: ({ xksClientCa }) => places('file', xksClientCa),
+  xksTlsCert: ({ xksTlsCert }) => places('file', xksTlsCert),
+  xksTlsKey: ({ xksTlsKey }) => places('file', xksTlsKey),
+
+  // The supervisor reads these files.
+  devices: 'none',
+  seal: 'none',
+  sealCommand: 'none',
+  sealPkcs11: 'none',
+  xksAllowList: 'none',
+
+  backupEndpoint: 'none',
+  backupRegion: 'none',
+  consoleOidcClient: 'none',
+  consoleOidcIssuer: 'none',
+  consoleOidcRole: 'none',
+  consoleUrl: 'none',
+  facts: 'none',
+  hsmAllowList: 'none',
+  hsmNetwork: 'none',
+  objects: 'none',
+  objectsEndpoint: 'none',
+  objectsRegion: 'none',
+  publicUrl: 'none',
+  regions: 'none',
+  s3Domain: 'none',
+  trustedProxies: 'none',
+  webIdentityIssuers: 'none',
+  witnesses: 'none',
+  xksClientName: 'none',
+  xksUrl: 'none',
+};
+
+function databasePlaces(url: string): readonly Place[] {
+  const { host, sslFiles } = parsePostgresUrl(url);
+  return [
+    ...places('connect', host.startsWith('/') ? host : null),
+    ...places('file', ...Object.values(sslFiles).filter((path) => path !== 'system')),
+  ];
+}
+
+/** The resolver's file is often a link into /run, where a service replaces it. */
+const RESOLVER: Need = { setting: 'DNS', path: '/etc/resolv.conf', access: 'file' };
+
+/** Returns what the front needs besides its program and the system's folders. */
+export function frontNeeds(settings: Settings): readonly Need[] {
+  const { NODE_EXTRA_CA_CERTS: authorities } = process.env;
+  const named = (setting: string) => (place: Place) => ({ ...place, setting });
+  return [
+    ...settingRows.flatMap(({ name, key }) => {
+      const each = name in needs ? needs[name as TextSetting] : 'none';
+      return each === 'none' ? [] : each(settings).map(named(key));
+    }),
+    ...places('file', authorities && resolve(authorities)).map(named('NODE_EXTRA_CA_CERTS')),
+    RESOLVER,
+  ];
+}
