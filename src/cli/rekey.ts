@@ -1,48 +1,38 @@
 /**
- * `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys
- * record its progress.
+ * `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The server does the work, a
+ * page for each call. The versions' own key material records the progress, so a second run resumes the first.
  */
 
-import { type Command, InvalidArgumentError } from 'commander';
-import * as kms from '../base/aws/shapes/kms.ts';
-import type { BackupDescription } from '../server/backup/operations/describe-backup.ts';
-import { isBucketUrl } from '../server/platform/bucket/settings.ts';
+import type { Command } from 'commander';
+import { exponentialBackoff, retry } from '../base/scheduling/retry.ts';
+import { parseLongXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
 import { ApiClient, ApiFailure } from './api-client.ts';
-import { addProfileOptions, findServer } from './api-profile.ts';
-import { withTarget } from './command-line.ts';
+import { addProfileOptions } from './api-profile.ts';
+import { commandLine } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
-import { callOperator } from './operator-client.ts';
 import type { OptionsOf } from './options.ts';
-import { printJson, printLines, quoteForShell } from './output.ts';
+import { printJson, printLines } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine } from './progress.ts';
-import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
-import { countUploads, documentOf, listVersions, type Scope } from './rekey/objects.ts';
-import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
 
-const CONCURRENT_COPIES = 8;
-/** The run stops after this many, because the cause is then unlikely to be a single object. */
-const MAX_PROBLEMS = 1000;
-/** The most that CopyObject and UploadPartCopy accept. */
-const PART_SIZE = 5 * 1024 ** 3;
+/** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
+const MAX_PASSES = 4;
+/** How many versions are named for each reason, in text and in JSON. */
+const SHOWN = 10;
+const KEPT = 1000;
+/** A page is retried for about half a minute, which outlasts a restart or a failover. */
+const ATTEMPTS = 12;
 
 const defineCommand = (program: Command) =>
   addProfileOptions(
     addServerOptions(
       program
         .command('rekey')
-        .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
-        .description('re-encrypt objects under another key; if interrupted, run it again')
-        .requiredOption('--key <key>', KEY_HELP, parseKeyArgument)
-        .option(
-          '--also-before <time>',
-          'include objects under that key that were written before this time',
-          parseTime,
-        )
-        .option('--exact', 'only the object with this name, not all with this prefix')
-        .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
-        .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.'),
+        .argument('<bucket>', 'BUCKET, s3://BUCKET or s3://BUCKET/PREFIX')
+        .description('re-encrypt every version in a bucket, in place; if interrupted, run it again')
+        .option('--key <key>', `${KEY_HELP} to move to (default: the newest material of each version’s key)`, parseKeyArgument)
+        .addHelpText('after', '\nExit code 3 means that some versions were not re-encrypted.'),
     ),
   );
 
@@ -52,134 +42,137 @@ export function registerRekey(program: Command): void {
   defineCommand(program).action(rekey);
 }
 
-function parseTime(text: string): number {
-  if (/^\d{4}-\d\d-\d\d/.test(text) && Date.parse(text) > 0) return Date.parse(text);
-  throw new InvalidArgumentError('It takes a time such as 2026-12-24T18:00:00Z.');
+interface Scope {
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly keyId: string | undefined;
 }
 
-async function rekey(objects: string, options: Options): Promise<void> {
-  const [bucket = '', ...path] = objects.replace(/^s3:\/\//, '').split('/');
-  const plan = await planCopies(bucket, options);
+interface LeftVersion {
+  readonly Key: string;
+  readonly VersionId: string | undefined;
+  readonly UploadId: string | undefined;
+  /** When it can move, in ISO 8601. */
+  readonly Until: string | undefined;
+}
+
+/** The versions that were left behind for one reason. */
+interface Left {
+  readonly Reason: string;
+  Count: number;
+  /** When the last of them can move. */
+  Until?: string;
+  readonly Versions: LeftVersion[];
+}
+
+/** What one pass over the bucket found. Uploads in progress count as versions. */
+interface Pass {
+  rekeyed: number;
+  unchanged: number;
+  /** The versions that a client wrote while they were re-encrypted. */
+  changed: number;
+  defaultKey: string | undefined;
+  readonly left: Map<string, Left>;
+}
+
+async function rekey(name: string, options: Options): Promise<void> {
+  const [bucket = '', ...path] = name.replace(/^s3:\/\//, '').split('/');
+  const scope = { bucket, prefix: path.join('/'), keyId: options.key };
   const progress = progressLine();
-  const scope = { bucket, prefix: path.join('/'), isExact: options.exact === true };
-  const done = await copyAll(plan, scope, progress.show).finally(progress.end);
-  const Uploads = await countUploads(plan.api, scope).catch((error: unknown) => {
-    if (error instanceof ApiFailure) return undefined;
-    throw error;
-  });
-  const IsDefaultKey = await isDefaultKey(plan, bucket);
-  const Backups = await findBackups(plan.api, options.data);
-  if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
-    process.exitCode = EXIT_INCOMPLETE;
-  if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, Uploads, IsDefaultKey, Backups });
-  const counts = `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`;
-  if (
-    path.join('') !== '' &&
-    !Uploads &&
-    done.Copied + done.Unchanged + done.Problems.length + done.Remaining.length === 0
-  )
-    return printLines([counts, `No object matches ${objects}. Check the name.`]);
+  const result = await runPasses(await ApiClient.open(options), scope, progress.show).finally(progress.end);
+  const { Rekeyed, Unchanged, DefaultKey, Left, IsSettled } = result;
+  const isEmpty = Rekeyed + Unchanged + Left.length === 0;
+  if (isEmpty && scope.prefix !== '') throw new Failure(`No object matches ${name}. Check the name.`);
+  if (Left.length > 0 || !IsSettled) process.exitCode = EXIT_INCOMPLETE;
+  if (options.json) return printJson(result);
   printLines([
-    counts,
-    ...done.Problems.map(({ Key, Problem }) => `Not done: ${Key}. ${Problem}`),
-    ...done.Remaining.flatMap(remainingLines),
-    ...(Uploads === 0
+    `Versions re-encrypted: ${Rekeyed}. Already under the newest material: ${Unchanged}.`,
+    ...(DefaultKey === undefined ? [] : [`The bucket’s default key is now ${DefaultKey}.`]),
+    ...Left.flatMap(leftLines),
+    ...(IsSettled
+      ? []
+      : ['Clients keep writing under another key. Change the key that they ask for, and run this again.']),
+    ...(Rekeyed === 0
       ? []
       : [
-          `Unfinished uploads: ${Uploads ?? 'could not be listed'}. Each keeps the key that it began with. To see them:`,
-          `  aws s3api list-multipart-uploads --bucket ${quoteForShell(bucket)}`,
+          'The database and backups still have copies under the old material. To see until when:',
+          `  ${commandLine(options, 'custody', 'report', `s3://${bucket}`)}`,
         ]),
-    ...[
-      [
-        'The database may still have the replaced objects’ wrapped keys. To erase them',
-        'lockholm admin storage erase',
-      ],
-      ...(Backups?.map(backupStep) ?? [
-        [
-          'Backups keep the objects under their old keys. To see which',
-          `lockholm custody report ${quoteForShell(`s3://${bucket}`)}`,
-        ],
-      ]),
-      ...(IsDefaultKey
-        ? []
-        : [['To put the bucket’s new objects under this key too', defaultKeyCommand(bucket, plan.keyArn)]]),
-    ].flatMap(([purpose, command = '']) => [`${purpose}:`, `  ${withTarget(command, options)}`]),
   ]);
 }
 
-function defaultKeyCommand(bucket: string, KMSMasterKeyID: string): string {
-  const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID } }];
-  const flags = ['--bucket', bucket, '--server-side-encryption-configuration', JSON.stringify({ Rules })];
-  return `aws s3api put-bucket-encryption ${flags.map(quoteForShell).join(' ')}`;
+async function runPasses(api: ApiClient, scope: Scope, show: (text: string) => void) {
+  let Rekeyed = 0;
+  let DefaultKey: string | undefined;
+  for (let number = 1; ; number++) {
+    const step = number === 1 ? '' : 'Checking again: ';
+    const pass = await runPass(api, scope, ({ rekeyed, unchanged }) =>
+      show(`${step}${Rekeyed + rekeyed} re-encrypted, ${unchanged} already done`),
+    );
+    const Unchanged = Math.max(0, pass.unchanged - Rekeyed);
+    Rekeyed += pass.rekeyed;
+    DefaultKey ??= pass.defaultKey;
+    const IsSettled = pass.rekeyed + pass.changed === 0;
+    if (IsSettled || number === MAX_PASSES)
+      return { Rekeyed, Unchanged, DefaultKey, Left: [...pass.left.values()], IsSettled };
+  }
 }
 
-async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
-  const { key: KeyId, alsoBefore = 0, acceptRetention } = options;
-  const api = await ApiClient.open(options);
-  const { Arn: keyArn = '', KeyState } = (await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata ?? {};
-  if (KeyState !== 'Enabled') throw new Failure(`${KeyId} is ${KeyState}. Name a key that is enabled.`);
-  const lock = await documentOf(api, { bucket }, 'object-lock', 'ObjectLockConfiguration');
-  const wouldLock = lock?.one('Rule') !== undefined && !acceptRetention;
-  const versioning = await documentOf(api, { bucket }, 'versioning', 'VersioningConfiguration');
-  const isSuspended = versioning?.one('Status')?.text === 'Suspended';
-  return {
-    api,
-    keyArn,
-    alsoBefore,
-    isSuspended,
-    hasLocks: lock !== undefined,
-    wouldLock,
-    partSize: PART_SIZE,
-  };
+async function runPass(api: ApiClient, scope: Scope, onPage: (pass: Pass) => void): Promise<Pass> {
+  const pass: Pass = { rekeyed: 0, unchanged: 0, changed: 0, defaultKey: undefined, left: new Map() };
+  let marker: string | undefined;
+  do {
+    const page = await requestPage(api, scope, marker);
+    pass.rekeyed += Number(page.one('Rekeyed')?.text);
+    pass.unchanged += Number(page.one('Unchanged')?.text);
+    pass.changed += Number(page.one('Changed')?.text);
+    pass.defaultKey ??= page.one('DefaultKey')?.text;
+    for (const version of page.all('Left')) addLeft(pass.left, version);
+    onPage(pass);
+    marker = page.one('NextMarker')?.text;
+  } while (marker !== undefined);
+  return pass;
 }
 
-async function copyAll(plan: CopyPlan, scope: Scope, show: (text: string) => void) {
-  const done = { Copied: 0, Unchanged: 0, Problems: [] as { Key: string; Problem: string }[] };
-  const versions = listVersions(plan.api, scope);
-  const work = async (): Promise<void> => {
-    for await (const { bucket, key, isLatest } of versions) {
-      if (done.Problems.length >= MAX_PROBLEMS) return;
-      if (!isLatest) continue;
-      const outcome = await rekeyObject(plan, { bucket, key });
-      if (typeof outcome === 'string') done[outcome === 'copied' ? 'Copied' : 'Unchanged'] += 1;
-      else done.Problems.push({ Key: key, Problem: outcome.problem });
-      show(`${done.Copied} re-encrypted, ${done.Unchanged} already done, ${done.Problems.length} failed`);
-    }
-  };
-  await Promise.all(Array.from({ length: CONCURRENT_COPIES }, work));
-  let checked = 0;
-  return {
-    ...done,
-    Remaining: await findRemaining(plan, scope, () => show(`${++checked} versions checked`)),
-  };
+/** Repeating a page is harmless. A server that does not answer the first one is probably not the right one. */
+async function requestPage(api: ApiClient, { bucket, prefix, keyId }: Scope, marker: string | undefined) {
+  const query = { rekey: '', 'key-id': keyId, prefix, marker };
+  const isTransient = (error: unknown): boolean =>
+    error instanceof ApiFailure ? isServerFault(error) : marker !== undefined;
+  const { body } = await retry(() => api.s3({ method: 'POST', bucket, query }), {
+    isTransient,
+    attempts: ATTEMPTS,
+    pauseMs: exponentialBackoff(100, 5000),
+  });
+  return parseLongXml(body, 'RekeyObjectsResult');
 }
 
-/**
- * Only the operator can list backups. Returns undefined for other users, or if the calls may go to another
- * server.
- */
-async function findBackups(
-  { endpoint }: ApiClient,
-  data: string,
-): Promise<readonly BackupDescription[] | undefined> {
-  const local = await findServer({ data }, {}, {}).catch(() => undefined);
-  if (URL.parse(local?.url ?? '')?.origin !== endpoint.origin) return undefined;
-  const listed = await callOperator(data, 'ListBackups', {}).catch(() => undefined);
-  return listed?.Backups.filter(({ Status }) => Status !== 'Deleted');
+/** A long page has the status 200 even if it fails, so the code counts too. */
+const isServerFault = ({ code, status }: ApiFailure): boolean =>
+  ['InternalError', 'ServiceUnavailable', 'SlowDown'].includes(code) || (status >= 502 && status <= 504);
+
+function addLeft(groups: Map<string, Left>, version: XmlNode): void {
+  const text = (name: string) => version.one(name)?.text;
+  const [Reason = '', Until] = [text('Reason'), text('Until')];
+  const group = groups.getOrInsert(Reason, { Reason, Count: 0, Versions: [] });
+  group.Count += 1;
+  if (Until !== undefined && Until > (group.Until ?? '')) group.Until = Until;
+  const Key = decodeURIComponent(text('Key') ?? '');
+  if (group.Count <= KEPT)
+    group.Versions.push({ Key, VersionId: text('VersionId'), UploadId: text('UploadId'), Until });
 }
 
-const backupStep = ({ BackupId, Kind, Path }: BackupDescription): readonly string[] =>
-  isBucketUrl(Path)
-    ? [
-        `The provider of backup ${BackupId} may keep the objects under their old keys. Destroy the earlier seal after`,
-        'lockholm seal rotate',
-      ]
-    : Kind === 'repository'
-      ? [
-          `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or`,
-          'lockholm backup prune --now',
-        ]
-      : [
-          `Backup ${BackupId} may have the objects under their old keys until`,
-          `lockholm backup delete ${BackupId}`,
-        ];
+function leftLines({ Reason, Count, Until, Versions }: Left): readonly string[] {
+  const more = `  and ${Count - SHOWN} more${Until === undefined ? '' : `, the last until ${Until}`}`;
+  return [
+    `Not re-encrypted: ${Count}. ${Reason}`,
+    ...Versions.slice(0, SHOWN).map(versionLine),
+    ...(Count > SHOWN ? [`${more}. --json lists up to ${KEPT}.`] : []),
+  ];
+}
+
+function versionLine({ Key, VersionId = 'null', UploadId, Until }: LeftVersion): string {
+  const version = VersionId === 'null' ? '' : `, version ${VersionId}`;
+  const upload = UploadId === undefined ? '' : `, upload ${UploadId}`;
+  return `  ${Key}${version}${upload}${Until === undefined ? '' : `, until ${Until}`}`;
+}

@@ -257,6 +257,11 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
    * journalled. The input is decoded, but not validated yet.
    */
   modelled?(input: Input): Input;
+  /**
+   * Set if the work is too costly to repeat. The pipeline then does not restart the call after a conflict, and
+   * `run` MUST retry its commit itself.
+   */
+  readonly runsOnce?: true;
 }
 
 export interface Resolution<Resolved> {

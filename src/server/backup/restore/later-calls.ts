@@ -21,6 +21,7 @@ const CONTENT_CALLS: ReadonlySet<string> = new Set([
   'ExpireObjects',
   'PostObject',
   'PutObject',
+  'RekeyObjects',
   'UploadPart',
   'UploadPartCopy',
 ]);

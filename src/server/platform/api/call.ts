@@ -113,7 +113,7 @@ export class PipelineCall implements Call<RowsChange> {
 
   /** Whether the call can run again from its beginning. */
   get repeatable(): boolean {
-    return this.#stream === undefined && this.committed === undefined;
+    return this.#stream === undefined && this.committed === undefined && !this.bound.operation.runsOnce;
   }
 
   /** Clears what the last run recorded. */

@@ -57,7 +57,7 @@ function buildOperation<Deps>(
   const { input, output } = shapes;
   checkMembers(row, input);
   const shown = row.audit.length === 0 ? () => null : requestParameters(input, row.audit);
-  const { resolve, run, audit = shown, modelled } = row.bind(deps, `${actionPrefix}:${name}`);
+  const { resolve, run, audit = shown, modelled, runsOnce } = row.bind(deps, `${actionPrefix}:${name}`);
   const refused =
     accepts === 'all' ? [] : Object.keys(input.members).filter((each) => !accepts.includes(each));
   const checked: Behaviour['run'] = (given, call, resolved) => {
@@ -74,6 +74,7 @@ function buildOperation<Deps>(
     run: refused.length === 0 ? run : checked,
     audit,
     ...(modelled && { modelled }),
+    ...(runsOnce && { runsOnce }),
   };
 }
 

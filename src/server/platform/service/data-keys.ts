@@ -20,11 +20,17 @@ export interface KmsDataKey {
   readonly materialId: string;
 }
 
+/** The material under which a KMS key encrypts new data. */
+export interface CurrentMaterial extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
+  readonly isImported: boolean;
+}
+
 interface Generated {
   readonly Plaintext: Uint8Array;
   readonly CiphertextBlob: Uint8Array;
   readonly KeyId: string;
   readonly KeyMaterialId?: string;
+  readonly KeyOrigin?: string;
 }
 
 /**
@@ -63,18 +69,20 @@ export class DataKeys {
 
   /** Generates a 32-byte data key, which the caller erases. `key` is any key identifier that KMS accepts. */
   async generate(call: CallFacts, key: string, context: EncryptionContext): Promise<KmsDataKey> {
-    if (!isServiceContext(context))
-      throw new TypeError(
-        'the context must identify the resource, under a name that isServiceContext accepts',
-      );
-    const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
-    const made = (await this.#invoke('GenerateDataKey', call, input)) as Generated;
+    const made = await this.#generate(call, key, context);
     return {
       plaintext: made.Plaintext,
       wrapped: made.CiphertextBlob,
       keyArn: made.KeyId,
       materialId: made.KeyMaterialId ?? '',
     };
+  }
+
+  /** Finds a key's current material by generating a data key, so the caller needs no other permission. */
+  async currentMaterial(call: CallFacts, key: string, context: EncryptionContext): Promise<CurrentMaterial> {
+    const { Plaintext, KeyId, KeyMaterialId = '', KeyOrigin } = await this.#generate(call, key, context);
+    Plaintext.fill(0);
+    return { keyArn: KeyId, materialId: KeyMaterialId, isImported: KeyOrigin === 'EXTERNAL' };
   }
 
   /** Decrypts a wrapped data key. The caller erases the result. */
@@ -123,5 +131,14 @@ export class DataKeys {
   /** Returns data keys whose calls pass through `wrap`, which can translate the errors of KMS. */
   through(wrap: (invoke: InvokeKms) => InvokeKms): DataKeys {
     return new DataKeys(wrap(this.#invoke));
+  }
+
+  async #generate(call: CallFacts, key: string, context: EncryptionContext): Promise<Generated> {
+    if (!isServiceContext(context))
+      throw new TypeError(
+        'the context must identify the resource, under a name that isServiceContext accepts',
+      );
+    const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
+    return (await this.#invoke('GenerateDataKey', call, input)) as Generated;
   }
 }

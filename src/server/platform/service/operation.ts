@@ -24,7 +24,7 @@ export interface OperationRow<Deps, Member extends string = string> {
 
 /** `audit` is only for a service that decodes its own requests, whose inputs have no shapes. */
 export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, 'resolve' | 'run'> &
-  Partial<Pick<Operation, 'audit' | 'modelled'>>;
+  Partial<Pick<Operation, 'audit' | 'modelled' | 'runsOnce'>>;
 
 /** An operation by name, or the row of one that clients cannot call, with its input. */
 export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];

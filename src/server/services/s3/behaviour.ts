@@ -92,6 +92,7 @@ function behaviourOf(
   shared: S3,
 ): Pick<Operation<S3Input, unknown, Resolved>, keyof Behaviour> {
   return {
+    ...(row.runsOnce && { runsOnce: true }),
     async resolve(input, call) {
       const s3 = {
         objectReads: new ObjectReads(),

@@ -66,6 +66,7 @@ import { putObjectRetention } from './operations/put-object-retention.ts';
 import { putObjectTagging } from './operations/put-object-tagging.ts';
 import { putPublicAccessBlock } from './operations/put-public-access-block.ts';
 import { refusedSettings } from './operations/refused-settings.ts';
+import { rekeyObjects } from './operations/rekey-objects.ts';
 import { tagResource } from './operations/tag-resource.ts';
 import { untagResource } from './operations/untag-resource.ts';
 import { updateObjectEncryption } from './operations/update-object-encryption.ts';
@@ -137,6 +138,7 @@ export const operationTable: readonly S3Operation[] = [
   getObjectTagging,
   putObjectTagging,
   updateObjectEncryption,
+  rekeyObjects,
   listTagsForResource,
   tagResource,
   untagResource,

@@ -51,6 +51,8 @@ export interface S3Operation<Input = unknown> {
    * (S3 API reference, "CopyObject").
    */
   readonly isLong?: true;
+  /** See `Operation.runsOnce`. */
+  readonly runsOnce?: true;
   decode(request: S3Request): Input | Promise<Input>;
   /** The source of a copy, which the caller needs permission to read. */
   source?(input: Input): CopySource;

@@ -104,8 +104,9 @@ const WRITES: ReadonlySet<string> = new Set([
   'UploadPartCopy',
   'CompleteMultipartUpload',
   'UpdateObjectEncryption',
+  'RekeyObjects',
 ]);
-const COPIES: ReadonlySet<string> = new Set(['CopyObject', 'UploadPartCopy', 'UpdateObjectEncryption']);
+const COPIES: ReadonlySet<string> = new Set(['CopyObject', 'UploadPartCopy', 'UpdateObjectEncryption', 'RekeyObjects']);
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */
@@ -155,7 +156,7 @@ function apply(entry: JournalEntry, facts: EntryFacts, put: Put<Delivery>): void
     recordXksUse(put, entry, facts);
     return;
   }
-  if (WRITES.has(facts.name) && facts.errorCode === undefined) recordWrite(put, entry, facts);
+  if (WRITES.has(facts.name) && facts.errorCode === undefined) recordWrites(put, entry, facts);
   const kind = kinds.get(facts.name);
   if (kind === undefined || facts.errorCode !== undefined) return;
   if (facts.name === 'ReEncrypt' && facts.uses[0]?.keyArn !== facts.uses.at(-1)?.keyArn)
@@ -205,10 +206,18 @@ function recordProxyCredential(put: Put<Delivery>, proxy: string | undefined, de
   else record(put, proxy, delivery);
 }
 
-function recordWrite(put: Put<Delivery>, entry: JournalEntry, facts: EntryFacts): void {
-  const { name, resources, time } = facts;
+/** A page of RekeyObjects lists each pair of materials between which it moved content. */
+function recordWrites(put: Put<Delivery>, entry: JournalEntry, facts: EntryFacts): void {
   const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
-  const { storedUnder, storedAt, takenFrom } = data ?? {};
+  const writes = Array.isArray(data?.materials) ? data.materials : [data ?? {}];
+  for (const write of writes) recordWrite(put, facts, write);
+}
+
+function recordWrite(
+  put: Put<Delivery>,
+  { name, resources, time }: EntryFacts,
+  { storedUnder, storedAt, takenFrom }: Readonly<Record<string, unknown>>,
+): void {
   const to = resources[0];
   const from = name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1);
   const bucket = to?.split('/', 1)[0];

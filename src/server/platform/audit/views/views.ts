@@ -58,6 +58,7 @@ const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
   'UploadPart',
   'UploadPartCopy',
   'CompleteMultipartUpload',
+  'RekeyObjects',
 ]);
 
 /** A change takes effect after the time of its event, so the time at which it is applied counts. */

@@ -4,7 +4,7 @@ import type { EncryptionContext } from '../../../../base/aws/encryption-context.
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { LruCache, MIB } from '../../../../base/lru-cache.ts';
-import type { DataKeys } from '../../../platform/service/data-keys.ts';
+import type { CurrentMaterial, DataKeys } from '../../../platform/service/data-keys.ts';
 import type { ObjectBinding } from './binding.ts';
 import { BucketKey } from './bucket-key.ts';
 import { altered } from './object-errors.ts';
@@ -79,6 +79,16 @@ export class ObjectKeys {
    */
   withDataKeys(kms: DataKeys): ObjectKeys {
     return new ObjectKeys(this.#roots, kms);
+  }
+
+  /** Returns keys whose next data key under an S3 root has never wrapped anything. */
+  withoutSharedDataKeys(): ObjectKeys {
+    return new ObjectKeys(this.#roots, this.#kms);
+  }
+
+  /** Returns the material under which a KMS key would wrap an object key now. */
+  currentMaterial(call: CallFacts, kmsKey: string, context: EncryptionContext): Promise<CurrentMaterial> {
+    return this.#kms.currentMaterial(call, kmsKey, context);
   }
 
   /**

@@ -41,15 +41,15 @@ export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }:
   record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
 }
 
-/** Returns the list for content that comes from `row`. A `copy` leaves that row in place. */
+/** Returns the list for content that comes from `row`. A `copy` leaves that row in place, a `rekey` never. */
 export function inheritKeys(
-  how: 'copy' | 'overwrite' | 'rewrap',
-  row: ObjectRow,
+  how: 'copy' | 'overwrite' | 'rekey' | 'rewrap',
+  row: Pick<ObjectRow, 'earlier' | 'wrap'>,
   { id: bucket, value }: StoredBucket,
   time: number,
 ): readonly EarlierKey[] {
   const isRewrapped = how === 'rewrap';
-  const remains = how === 'copy' || value.versioning !== undefined;
+  const remains = how === 'copy' || (how !== 'rekey' && value.versioning !== undefined);
   return mergeKeys([
     ...row.earlier.map((key) => (isRewrapped ? key : { ...key, isRewrapped })),
     { material: materialOf(row.wrap, value.account), bucket, time, remains, isRewrapped },

@@ -82,6 +82,8 @@ export const effects = {
   PutObjectVersionAcl: 'none',
   PutObjectVersionTagging: 'none',
   PutReplicationConfiguration: 'none',
+  // A move to another key also needs the permission to read.
+  RekeyObjects: 'none',
   TagResource: 'none',
   UntagResource: 'none',
 } satisfies Effects;

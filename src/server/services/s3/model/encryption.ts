@@ -139,6 +139,12 @@ export function encryptionReply({ wrap }: Pick<ObjectRow, 'wrap'>): readonly str
   return [SSE, algorithm, KEY_ID, wrap.keyArn, ...(wrap.of === 'bucket' ? [BUCKET_KEY, 'true'] : [])];
 }
 
+/** Returns the headers with which an upload would ask for this encryption, for the conditions of policies. */
+export const encryptionConditions = (encryption: BucketEncryption): Readonly<Record<string, string>> => ({
+  [SSE]: encryption.algorithm,
+  ...(encryption.algorithm !== 'AES256' && encryption.key !== undefined && { [KEY_ID]: encryption.key }),
+});
+
 const RULE_MEMBERS = ['ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes'];
 
 /**

@@ -97,4 +97,8 @@ export interface ObjectFacts extends ObjectName {
   readonly ifMatch?: string | undefined;
   /** The tags that a copy inherits from its source. */
   readonly newTags?: Tags;
+  /** The tags that the object has, if the operation has read them already. */
+  readonly tags?: Tags;
+  /** The encryption that the object gets, as the headers of an upload. */
+  readonly encryption?: Readonly<Record<string, string>>;
 }

@@ -4,7 +4,7 @@ import { checksumKindXml, checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
 import { partTable } from '../model/multipart/upload-rows.ts';
-import {
+import { checkSameKey,
   numberOf,
   openPartHeadKey,
   PARTS_MAX,
@@ -50,6 +50,7 @@ export const listParts = operation<Input>('ListParts', {
     try {
       const after = partRowId(upload.id, marker);
       const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: max + 1 });
+      await checkSameKey(upload, s3.rows);
       const shown = found.slice(0, max);
       const last = shown.at(-1);
       const owner = { ID: bucket.value.account };

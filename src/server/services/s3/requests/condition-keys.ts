@@ -33,7 +33,7 @@ const REQUEST_TAG_KEYS = 's3:requestobjecttagkeys';
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** The actions that support `s3:ExistingObjectTag`. */
 const SEES_TAGS =
-  /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption)/;
+  /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption|Rekey)/;
 
 interface Requested {
   readonly tags: Tags | undefined;
@@ -113,7 +113,7 @@ export const withObject =
   (
     conditions: ConditionsOf,
     action: string,
-    { version, ifMatch, newTags }: ObjectFacts,
+    { version, ifMatch, newTags, tags: known, encryption }: ObjectFacts,
     existing: () => Promise<Tags | undefined>,
   ): ConditionsOf =>
   (key) => {
@@ -121,10 +121,11 @@ export const withObject =
     if (key === 's3:if-match' && ifMatch !== undefined) return [ifMatch];
     if (newTags && key === REQUEST_TAG_KEYS) return tagKeys(newTags);
     if (newTags && key.startsWith(REQUEST_TAG)) return tagValues(newTags, key.slice(REQUEST_TAG.length));
+    if (encryption && key.startsWith(`s3:${ENCRYPTION}`)) return listOf(encryption[key.slice('s3:'.length)]);
     if (key === CREATES && action !== 's3:PutObject') return undefined;
-    return key.startsWith(EXISTING_TAG) && SEES_TAGS.test(action)
-      ? existing().then((tags) => tagValues(tags, key.slice(EXISTING_TAG.length)))
-      : conditions(key);
+    if (!key.startsWith(EXISTING_TAG) || !SEES_TAGS.test(action)) return conditions(key);
+    const valuesIn = (tags: Tags | undefined) => tagValues(tags, key.slice(EXISTING_TAG.length));
+    return known ? valuesIn(known) : existing().then(valuesIn);
   };
 
 const listOf = (value: string | undefined): ConditionValues => (value === undefined ? undefined : [value]);

@@ -13,7 +13,7 @@ import { badDigest, entityTooSmall, invalidPart, invalidRequest } from '../../er
 import { digestsFor, wrongChecksum } from '../checks.ts';
 import { bindingOf, type ObjectParts, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { type Body, type WrittenContent, writeSealed } from '../storage/write.ts';
+import { type Body, type SealedContent, type WrittenContent, writeSealed } from '../storage/write.ts';
 import { bucketKeyOf } from '../stored-object.ts';
 import { combineCrcs } from './crc-combine.ts';
 import {
@@ -23,7 +23,7 @@ import {
   type UploadChecksum,
   uploadTable,
 } from './upload-rows.ts';
-import { idOf, numberOf, partRowId } from './uploads.ts';
+import { checkSameKey, idOf, numberOf, partRowId } from './uploads.ts';
 
 /** A part as listed in a CompleteMultipartUpload request. */
 export interface NamedPart {
@@ -102,24 +102,31 @@ export async function joinParts(
   const values = kind?.type === 'COMPOSITE' ? found.map((part) => part.checksum?.value ?? '') : [];
   const sums = checksum && { sums: sealPartSums(objectKey, binding, { ...checksum, parts: values }) };
   const list = encodePartList({ parts, ...sums });
-  const listSize = list.length;
+  const sealed = await writePartList(list, generation, bucket, key, s3);
+  return {
+    written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
+    parts: { count: parts.length, list: sealed.manifest.size, upload: idOf(upload) },
+    size,
+    etag: etagOfParts(asked.parts),
+    checksum,
+    upload,
+    unchanged: found.map(({ row }) => row),
+  };
+}
+
+/** Writes an encoded part list under the bucket key. It takes ownership of `list`. */
+export async function writePartList(
+  list: Buffer,
+  generation: string,
+  bucket: StoredBucket,
+  key: string,
+  s3: S3,
+): Promise<SealedContent> {
+  const binding = bindingOf(bucket.id, key, generation);
   const listKey = (await bucketKeyOf(bucket, s3)).partsKey(binding);
   try {
     const digests = digestsFor({}, false);
-    const sealed = await writeSealed(
-      { payload: bodyOfBytes(list), checks: {}, digests, generation, binding },
-      listKey,
-      s3,
-    );
-    return {
-      written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
-      parts: { count: parts.length, list: listSize, upload: idOf(upload) },
-      size,
-      etag: etagOfParts(asked.parts),
-      checksum,
-      upload,
-      unchanged: found.map(({ row }) => row),
-    };
+    return await writeSealed({ payload: bodyOfBytes(list), checks: {}, digests, generation, binding }, listKey, s3);
   } finally {
     listKey.erase();
   }
@@ -156,6 +163,7 @@ async function findParts(
 ): Promise<readonly FoundPart[]> {
   const stored = new Map<number, StoredPart>();
   for await (const part of scanAll(rows, partTable, `${upload.id}/`)) stored.set(numberOf(part), part);
+  await checkSameKey(upload, rows);
   const found: FoundPart[] = [];
   for (const [index, { number, etag, checksum }] of named.entries()) {
     if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();

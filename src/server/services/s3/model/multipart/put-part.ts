@@ -9,6 +9,7 @@ import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
 import { type BodyChecks, digestsFor } from '../checks.ts';
+import { overtaken } from '../early-reply.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
@@ -85,6 +86,8 @@ async function replacePart(
   const id = partRowId(upload.id, number);
   const old = await retryConflicts(async () => {
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
+    // A rekey has replaced the key that this part was encrypted with.
+    if (open.mac !== upload.mac) throw overtaken();
     const stored = await s3.rows.get(partTable, id);
     const content = joinChanges(
       await s3.content.adopt(value.generation),

@@ -4,6 +4,7 @@
 
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
@@ -76,6 +77,16 @@ export async function requireUpload(
   const found = await findUpload(target, id, rows);
   if (found === undefined) throw noSuchUpload(id);
   return found;
+}
+
+/**
+ * Throws a conflict if a rekey has replaced the upload's key since its row was read. Call it after reading
+ * parts, whose heads that key opens.
+ */
+export async function checkSameKey(upload: StoredUpload, rows: Rows): Promise<void> {
+  const present = await rows.get(uploadTable, upload.id);
+  if (present !== undefined && present.mac !== upload.mac)
+    throw new StoreError('conflict', 'the upload has a new key');
 }
 
 /** Decrypts the object metadata that was given to CreateMultipartUpload. */

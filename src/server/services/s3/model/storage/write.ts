@@ -14,6 +14,7 @@ import {
 import type { Packed } from '../../content/packs.ts';
 import type { ContentWriter } from '../../content/store.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
+import type { Content, Range } from '../../envelope/content.ts';
 import type { Checksum, Manifest } from '../../envelope/manifest.ts';
 import { ObjectKey } from '../../envelope/object-key.ts';
 import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/object-keys.ts';
@@ -30,6 +31,19 @@ import type { S3, S3Call } from '../s3.ts';
 
 /** The body to write: the payload of a request, or the content of a copied object. */
 export type Body = Pick<Payload, 'length' | 'trailers'> & AsyncIterable<Buffer>;
+
+const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
+
+/** Presents a range of a stored object as a body to write. */
+export const bodyOf = (content: Content, range: Range): Body => ({
+  length: range.end - range.start,
+  trailers: NO_TRAILERS,
+  async *[Symbol.asyncIterator]() {
+    const whole = content.bytes(range);
+    if (whole !== undefined) yield* whole;
+    else for await (const batch of content.read(range)) yield* batch;
+  },
+});
 
 export interface EncryptionChoice {
   readonly encryption: ObjectEncryption;
@@ -99,6 +113,12 @@ export async function writeObject(
   }
 }
 
+/** Frees content that no row refers to. */
+export function discard({ generation, packed }: SealedContent, { content, reclaimer }: S3): void {
+  if (packed === undefined) content.remove([generation]);
+  else reclaimer.addGarbage(packed.place.size);
+}
+
 /**
  * Returns an empty reservation for an upload. Rejects if `length` bytes exceed the account's limit or the
  * disk.
@@ -119,7 +139,7 @@ export function createObjectKey(
   generation: string,
   bucket: StoredBucket,
   call: S3Call,
-  { keys }: S3,
+  { keys }: Pick<S3, 'keys'>,
 ): { readonly objectKey: ObjectKey; readonly wrap: Promise<Wrap> } {
   const binding = bindingOf(bucket.id, key, generation);
   if (encryption.algorithm === 'SSE-C') {

@@ -8,9 +8,19 @@ import { changeObject } from './version-change.ts';
 
 const ID_SIZE = 16;
 
-/**
- * Updates the head of an object. A derived key may seal only one head, so the new head gets a new random id.
- */
+/** Seals a head for an existing object. A derived key may seal only one head, so it gets a new random id. */
+export async function sealChangedHead(
+  bucket: StoredBucket,
+  key: string,
+  head: ObjectHead,
+  s3: S3,
+): Promise<Required<Pick<ObjectRow, 'head' | 'headId'>>> {
+  const headId = takeRandom(ID_SIZE).toString('hex');
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  return { head: bucketKey.sealHead(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
+}
+
+/** Updates the head of an object. */
 export function changeHead(
   bucket: StoredBucket,
   name: ObjectName,
@@ -20,10 +30,7 @@ export function changeHead(
 ): Promise<ObjectRow> {
   const change = async (object: StoredObject): Promise<ObjectRow> => {
     const { head } = await openHead(bucket, name.key, object, s3);
-    const headId = takeRandom(ID_SIZE).toString('hex');
-    const bucketKey = await bucketKeyOf(bucket, s3);
-    const sealed = bucketKey.sealHead(bindingOf(bucket.id, name.key, headId), { ...head, ...changed });
-    return { ...object.value, head: sealed.toString('base64'), headId };
+    return { ...object.value, ...(await sealChangedHead(bucket, name.key, { ...head, ...changed }, s3)) };
   };
   return changeObject(bucket, name, change, call, s3);
 }

@@ -25,7 +25,7 @@ import {
   type StoredObject,
 } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
-import type { WrittenContent } from '../storage/write.ts';
+import { discard, type WrittenContent } from '../storage/write.ts';
 import { bucketKeyOf, openHead } from '../stored-object.ts';
 import { commitVersions, VersionChange } from './version-change.ts';
 import { versionIdOf } from './version-rows.ts';
@@ -83,12 +83,6 @@ export async function putRow(
     written.reserved?.[Symbol.dispose]();
     if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
   }
-}
-
-/** Frees content that no row refers to. */
-function discard({ generation, packed }: WrittenContent, { content, reclaimer }: S3): void {
-  if (packed === undefined) content.remove([generation]);
-  else reclaimer.addGarbage(packed.place.size);
 }
 
 async function replaceRow(

@@ -3,7 +3,7 @@
 import type { Call } from '../../../../../base/aws/call.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
-import type { Content, Range } from '../../envelope/content.ts';
+import type { Content } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
 import { sourceCustomerKeyHeaders } from '../../model/customer-key.ts';
@@ -18,7 +18,6 @@ import {
   type StoredObject,
 } from '../../model/rows.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from '../../model/s3.ts';
-import type { Body } from '../../model/storage/write.ts';
 import { type ObjectWithHead, openObject, useObject } from '../../model/stored-object.ts';
 import { versionIdOf } from '../../model/versions/version-rows.ts';
 import { parseVersionId } from './object-read.ts';
@@ -94,19 +93,6 @@ export function openSource(
     return { source, content: await openObject(bucket, key, source, opener, s3) };
   });
 }
-
-const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
-
-/** Presents a range of a stored object as a body to write. */
-export const bodyOf = (content: Content, range: Range): Body => ({
-  length: range.end - range.start,
-  trailers: NO_TRAILERS,
-  async *[Symbol.asyncIterator]() {
-    const whole = content.bytes(range);
-    if (whole !== undefined) yield* whole;
-    else for await (const batch of content.read(range)) yield* batch;
-  },
-});
 
 /** Returns the header with the source's version id, if its bucket is versioned. */
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>

@@ -1,0 +1,167 @@
+/** The content that a rekey has encrypted again, until a commit refers to it. */
+
+import { ServiceError } from '../../../../../base/errors.ts';
+import { exponentialBackoff, retry } from '../../../../../base/scheduling/retry.ts';
+import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import { isAlgorithm } from '../../content/digests.ts';
+import type { ObjectKey } from '../../envelope/object-key.ts';
+import type { Wrap } from '../../envelope/object-keys.ts';
+import { encodePartList, openPartSums, type PartList, sealPartSums } from '../../envelope/part-list.ts';
+import { ObjectReader } from '../../envelope/reader.ts';
+import { digestsFor } from '../checks.ts';
+import { writePartList } from '../multipart/join-parts.ts';
+import { bindingOf, type ObjectRow } from '../rows.ts';
+import {
+  bodyOf,
+  createObjectKey,
+  discard,
+  reserveSpace,
+  type SealedContent,
+  writeSealed,
+} from '../storage/write.ts';
+import { openKey } from '../stored-object.ts';
+import type { Candidate, Destination, Rekey } from './planner.ts';
+
+/** The old and the new key of a version or an upload. */
+export interface ObjectKeyPair {
+  readonly from: ObjectKey;
+  readonly to: ObjectKey;
+  /** The new key as it is stored. */
+  readonly wrap: Wrap;
+}
+
+/** A rekey calls KMS as fast as it can, and so may reach the account's request quota. */
+const WHILE_THROTTLED = {
+  isTransient: (error: unknown) => error instanceof ServiceError && error.code === 'ThrottlingException',
+  attempts: 8,
+  pauseMs: exponentialBackoff(50, 1000),
+};
+
+/**
+ * The content of one version or upload. Disposing of it erases the keys, and frees the content unless `keep`
+ * was called.
+ */
+export class NewContent implements Disposable {
+  readonly #rekey: Rekey;
+  readonly #key: string;
+  readonly #written: SealedContent[] = [];
+  readonly #reservations: Disposable[] = [];
+  readonly #objectKeys: ObjectKey[] = [];
+  #isKept = false;
+
+  constructor(rekey: Rekey, key: string) {
+    this.#rekey = rekey;
+    this.#key = key;
+  }
+
+  /**
+   * Unwraps the old object key and creates a new one, with the caller's rights in KMS. `from` and `to` are
+   * the generations that they are bound to.
+   */
+  async createKeys(
+    { wrap: old, head: { context } }: Candidate,
+    { encryption }: Destination,
+    generations: { readonly from: string; readonly to: string },
+  ): Promise<ObjectKeyPair> {
+    const { bucket, call, s3 } = this.#rekey;
+    const wrapped = { generation: generations.from, wrap: old, context };
+    const from = await retry(() => openKey(wrapped, bucket, this.#key, call, s3), WHILE_THROTTLED);
+    this.#objectKeys.push(from);
+    // The key of an upload stays bound to its id, and a data key MUST NOT wrap two keys for one generation.
+    const keys = generations.from === generations.to ? s3.keys.withoutSharedDataKeys() : s3.keys;
+    return retry(async () => {
+      const made = createObjectKey({ encryption, context }, this.#key, generations.to, bucket, call, { keys });
+      this.#objectKeys.push(made.objectKey);
+      return { from, to: made.objectKey, wrap: await made.wrap };
+    }, WHILE_THROTTLED);
+  }
+
+  /** Encrypts an object or a part again, as `generation`, and verifies its checksum on the way. */
+  async reencrypt(
+    kind: 'object' | 'part',
+    source: Pick<ObjectRow, 'generation' | 'place' | 'size'>,
+    { from, to, wrap }: ObjectKeyPair,
+    generation: string,
+  ): Promise<SealedContent> {
+    const { bucket, s3 } = this.#rekey;
+    const { size } = source;
+    s3.reclaimer.checkOpen();
+    const reservation = await reserveSpace(bucket, size, s3);
+    this.#reservations.push(reservation);
+    const all = { start: 0, end: size };
+    const stored = s3.content.locate(source);
+    const old = { stored, binding: bindingOf(bucket.id, this.#key, source.generation), size, willRead: all };
+    const reader = await ObjectReader.open(old, from);
+    try {
+      const { algorithm, value = '' } = reader.manifest.checksum ?? {};
+      const checks = isAlgorithm(algorithm) ? { checksum: { algorithm, value } } : {};
+      const body = {
+        payload: bodyOf(reader, all),
+        checks,
+        digests: digestsFor(checks, wrap.by === 's3-root'),
+        generation,
+        binding: bindingOf(bucket.id, this.#key, generation),
+        reservation,
+        ownFile: kind === 'part',
+      };
+      return await this.#add(await writeSealed(body, to, s3));
+    } finally {
+      await reader.close();
+    }
+  }
+
+  /** Encrypts every part of an object again, and writes their new list. `old` is the old list's generation. */
+  async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<SealedContent> {
+    const { bucket, s3 } = this.#rekey;
+    const parts = await Array.fromAsync(list.parts, async (part) => {
+      const { generation, gmac } = await this.reencrypt('part', part, keys, s3.content.newName());
+      return { ...part, generation, gmac };
+    });
+    const generation = s3.content.newName();
+    const sums = list.sums && openPartSums(keys.from, bindingOf(bucket.id, this.#key, old), list.sums);
+    const sealed = sums && sealPartSums(keys.to, bindingOf(bucket.id, this.#key, generation), sums);
+    const bytes = encodePartList({ parts, ...(sealed && { sums: sealed }) });
+    return this.#add(await writePartList(bytes, generation, bucket, this.#key, s3));
+  }
+
+  /** Frees one part that is no longer wanted. */
+  discard(generation: string): void {
+    const index = this.#written.findIndex((written) => written.generation === generation);
+    if (index !== -1) for (const written of this.#written.splice(index, 1)) discard(written, this.#rekey.s3);
+  }
+
+  /** Returns what the commit that refers to the content MUST include. */
+  async adopt(): Promise<RowsChange> {
+    const { content } = this.#rekey.s3;
+    // The commit replaces as many bytes as it adds.
+    this.#endReservations();
+    const files = this.#written.filter(({ packed }) => packed === undefined);
+    return joinChanges(await Array.fromAsync(files, ({ generation }) => content.adopt(generation)));
+  }
+
+  /** MUST be called if a commit that refers to the content has succeeded, or may have. */
+  keep(): void {
+    this.#isKept = true;
+  }
+
+  [Symbol.dispose](): void {
+    const { s3 } = this.#rekey;
+    this.#endReservations();
+    for (const key of this.#objectKeys) key.erase();
+    for (const written of this.#written.splice(0)) {
+      if (!this.#isKept) discard(written, s3);
+      if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
+    }
+  }
+
+  #endReservations(): void {
+    for (const reservation of this.#reservations.splice(0)) reservation[Symbol.dispose]();
+  }
+
+  async #add(written: SealedContent): Promise<SealedContent> {
+    this.#written.push(written);
+    await written.packed?.durable;
+    return written;
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Decides whether a version needs new keys, and whether the caller may give it them
+ * (docs/internals/decisions/rekey.md).
+ *
+ * Whoever controls a key can destroy the data under it. Moving a version to another key is therefore
+ * authorised like a copy followed by the permanent deletion of the original. New material that KMS generated
+ * for the same key changes nobody's control, and needs only the action of the rekey itself. Imported material
+ * can be deleted at once, and its owner may have the only copy, so it counts as another key.
+ */
+
+import type { CurrentMaterial } from '../../../../platform/service/data-keys.ts';
+import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { Wrap } from '../../envelope/object-keys.ts';
+import type { S3Action } from '../effects.ts';
+import { contextOf, encryptionConditions } from '../encryption.ts';
+import { BYPASS_ACTION, isLocked } from '../lock.ts';
+import { bucketArn, objectArn } from '../names.ts';
+import type { BucketEncryption, ObjectRow, StoredBucket } from '../rows.ts';
+import type { S3, S3Call, S3Target } from '../s3.ts';
+import { Obstacle } from './obstacle.ts';
+
+/** A version, or an upload in progress. */
+export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modified' | 'wrap'> {
+  readonly key: string;
+  /** Absent for an upload, and in a bucket that never had versions. */
+  readonly version: string | undefined;
+  readonly isUpload: boolean;
+  readonly head: ObjectHead;
+}
+
+/** Where a version goes. */
+export interface Destination {
+  readonly encryption: BucketEncryption;
+  /** Absent under SSE-S3. */
+  readonly material: CurrentMaterial | undefined;
+}
+
+/** What one call of RekeyObjects works with. */
+export interface Rekey {
+  readonly bucket: StoredBucket;
+  /** The KMS key that all versions move to. If it is absent, each version keeps its key. */
+  readonly keyId: string | undefined;
+  readonly may: S3Target['may'];
+  readonly call: S3Call;
+  readonly s3: S3;
+}
+
+export class Planner {
+  readonly #rekey: Rekey;
+  /** By key identifier. KMS is asked once in each call. */
+  readonly #materials = new Map<string, CurrentMaterial>();
+
+  constructor(rekey: Rekey) {
+    this.#rekey = rekey;
+  }
+
+  /** Returns undefined if the candidate needs no new keys. Rejects with Obstacle, or with an error of KMS. */
+  async plan(candidate: Candidate): Promise<Destination | undefined> {
+    if (candidate.wrap.by === 'customer') {
+      if (this.#rekey.keyId === undefined) return undefined;
+      throw new Obstacle('It is under a customer-provided key (SSE-C). Copy it with that key.');
+    }
+    const destination = await this.#destinationOf(candidate);
+    if (await this.#isAt(candidate, destination)) return undefined;
+    await this.#authorise(candidate, destination);
+    return destination;
+  }
+
+  /**
+   * Authorises the change again, for the row that the commit replaces and the wrap that it writes. A lock may
+   * have been added, or a key rotated, while the content was encrypted. Rejects with Obstacle.
+   */
+  confirm(candidate: Candidate, { encryption, material }: Destination, wrap: Wrap): Promise<void> {
+    const used = material && wrap.by === 'kms' ? { ...material, materialId: wrap.materialId } : material;
+    return this.#authorise(candidate, { encryption, material: used });
+  }
+
+  /** Keeps the layers and the encryption context, which key policies may depend on. */
+  async #destinationOf({ key, wrap, head }: Candidate): Promise<Destination> {
+    const { bucket, keyId = wrap.by === 'kms' ? wrap.keyArn : undefined, call, s3 } = this.#rekey;
+    if (keyId === undefined) return { encryption: { algorithm: 'AES256' }, material: undefined };
+    const bucketKey = wrap.by === 'kms' ? wrap.of === 'bucket' : bucket.value.encryption.bucketKey === true;
+    const arn = bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key);
+    const material =
+      this.#materials.get(keyId) ?? (await s3.keys.currentMaterial(call, keyId, contextOf(arn, head.context)));
+    this.#materials.set(keyId, material);
+    const algorithm = wrap.by === 'kms' && wrap.outer !== undefined ? 'aws:kms:dsse' : 'aws:kms';
+    return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
+  }
+
+  async #isAt({ wrap, earlier }: Candidate, { material }: Destination): Promise<boolean> {
+    // UpdateObjectEncryption keeps the object key, which the holders of the earlier key may have.
+    if (earlier.some(({ isRewrapped }) => isRewrapped)) return false;
+    if (wrap.by !== 'kms') return material === undefined;
+    return wrap.keyArn === material?.keyArn && wrap.materialId === material.materialId;
+  }
+
+  async #authorise(candidate: Candidate, { encryption, material }: Destination): Promise<void> {
+    const { key, version, head } = candidate;
+    const tags = head.tags ?? {};
+    const facts = { key, version, tags, encryption: encryptionConditions(encryption) };
+    const { may } = this.#rekey;
+    if (!(await may('s3:RekeyObjects', facts))) throw lacks('s3:RekeyObjects');
+    if (!isAnotherKey(candidate.wrap, material)) return;
+    for (const action of actionsToMove(candidate))
+      if (!(await may(action, { key, version, tags }))) throw lacks(action);
+    // A bucket policy demands a key with conditions on uploads.
+    if (!(await may('s3:PutObject', { ...facts, version: undefined, newTags: tags })))
+      throw new Obstacle('You may not upload it under that key (s3:PutObject). Check the bucket policy.');
+    if (!(await may('s3:PutEncryptionConfiguration'))) throw lacks('s3:PutEncryptionConfiguration');
+    await this.#checkLock(candidate);
+  }
+
+  async #checkLock(candidate: Candidate): Promise<void> {
+    const { key, version, lock } = candidate;
+    const { may, s3 } = this.#rekey;
+    if (lock === undefined) return;
+    if (!(await isLocked(candidate, await may(BYPASS_ACTION, { key, version }), s3))) return;
+    if (lock.hold) throw new Obstacle('It can move to another key once its legal hold is lifted.');
+    const bypass = lock.retention?.mode === 'GOVERNANCE' ? `, or with ${BYPASS_ACTION}` : '';
+    throw new Obstacle(`It can move to another key when its retention ends${bypass}.`, lock.retention?.until);
+  }
+}
+
+function isAnotherKey(wrap: Wrap, material: CurrentMaterial | undefined): boolean {
+  if (wrap.by !== 'kms') return material !== undefined;
+  if (wrap.keyArn !== material?.keyArn) return true;
+  return material.isImported && wrap.materialId !== material.materialId;
+}
+
+/** Returns the actions that read the candidate and delete it permanently. */
+function actionsToMove({ isUpload, version }: Candidate): readonly S3Action[] {
+  if (isUpload) return ['s3:GetObject', 's3:AbortMultipartUpload'];
+  return version === undefined
+    ? ['s3:GetObject', 's3:DeleteObject']
+    : ['s3:GetObjectVersion', 's3:DeleteObjectVersion'];
+}
+
+const lacks = (action: S3Action): Obstacle => new Obstacle(`You need the permission ${action} for it.`);

@@ -1,0 +1,163 @@
+/**
+ * Gives uploads in progress new keys, so that their clients can go on and complete them.
+ *
+ * All parts of an upload share its object key, so they must switch in one commit. Parts that arrive while the
+ * others are encrypted again make that commit conflict. They are then encrypted too, and the commit is
+ * retried. A part that is still being received at the commit has the old key, and `putPart` refuses it with an
+ * error after which clients send it again.
+ */
+
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import { openPartHead, sealPartHead } from '../../envelope/part-list.ts';
+import { inheritKeys } from '../earlier-keys.ts';
+import {
+  type PartRow,
+  partTable,
+  type StoredPart,
+  type StoredUpload,
+  uploadTable,
+} from '../multipart/upload-rows.ts';
+import { idOf, numberOf, PARTS_MAX, parseUploadName, partRowId, uploadHead } from '../multipart/uploads.ts';
+import { bindingOf } from '../rows.ts';
+import { commitReplacements } from './commit.ts';
+import { NewContent, type ObjectKeyPair } from './new-content.ts';
+import { type Outcome, type Result, toObstacle } from './obstacle.ts';
+import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
+
+const MAX_ROWS = 1000;
+/** An upload whose client sends parts faster than this catches up is left to the next pass. */
+const MAX_ROUNDS = 4;
+
+/**
+ * Looks at the uploads that follow the name `after`, and stops at the first that it encrypts again. Resolves
+ * with what was done, and with the name to continue after unless there are no more uploads.
+ */
+export async function rekeyUploads(rekey: Rekey, prefix: string, after: string) {
+  const { bucket, call, s3 } = rekey;
+  const start = `${bucket.id}/`;
+  const planner = new Planner(rekey);
+  const results: Result[] = [];
+  const range = { limit: MAX_ROWS, ...(after !== '' && { after: start + after }) };
+  for (const upload of await s3.rows.scan(uploadTable, start + prefix, range)) {
+    await call.budget.nextItem();
+    const name = upload.id.slice(start.length);
+    const { key, id: uploadId } = parseUploadName(name);
+    const plan = await planUpload(upload, key, planner, rekey).catch(toObstacle);
+    const isPlanned = plan !== 'unchanged' && 'destination' in plan;
+    const outcome = isPlanned ? await rekeyUpload(plan, planner, rekey) : plan;
+    results.push({ key, uploadId, outcome });
+    if (isPlanned || results.length === MAX_ROWS) return { results, next: name };
+  }
+  return { results, next: undefined };
+}
+
+interface Planned {
+  readonly upload: StoredUpload;
+  readonly candidate: Candidate;
+  readonly destination: Destination;
+}
+
+async function planUpload(
+  upload: StoredUpload,
+  key: string,
+  planner: Planner,
+  { bucket, s3 }: Rekey,
+): Promise<Planned | 'unchanged'> {
+  const head = await uploadHead(bucket, key, upload, s3);
+  const modified = upload.value.created;
+  const candidate = { ...upload.value, key, version: undefined, isUpload: true, earlier: [], modified, head };
+  const destination = await planner.plan(candidate);
+  return destination === undefined ? 'unchanged' : { upload, candidate, destination };
+}
+
+async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Promise<Outcome> {
+  const { upload, candidate, destination } = planned;
+  const { s3 } = rekey;
+  const { key } = candidate;
+  const uploadId = idOf(upload);
+  using content = new NewContent(rekey, key);
+  let parts: readonly StoredPart[] = [];
+  let rounds = 0;
+  let isCommitting = false;
+  try {
+    const keys = await content.createKeys(candidate, destination, { from: uploadId, to: uploadId });
+    /** The new rows, by the generation of the old part. */
+    const encrypted = new Map<string, PartRow>();
+    const attempt = async (): Promise<void> => {
+      isCommitting = false;
+      parts = await listParts(upload, rekey);
+      const updates = await Array.fromAsync(parts, async (part) => {
+        const { generation } = part.value;
+        const value = encrypted.get(generation) ?? (await encryptPart(part, candidate, keys, content, rekey));
+        encrypted.set(generation, value);
+        return partTable.update(part, value);
+      });
+      await planner.confirm(candidate, destination, keys.wrap);
+      const old = new Set(generationsOf(parts));
+      // The client may have replaced a part since an earlier round.
+      for (const [from, to] of encrypted) if (!old.has(from)) content.discard(to.generation);
+      const change = joinChanges(
+        uploadTable.update(upload, { ...upload.value, wrap: keys.wrap }),
+        updates,
+        expectNoOtherParts(upload, parts),
+        s3.content.release([...old]),
+      );
+      const replacement = { name: { key, uploadId }, from: candidate.wrap, to: keys.wrap, content, change };
+      isCommitting = true;
+      await commitReplacements([replacement], rekey);
+    };
+    await retryConflicts(attempt, () => ++rounds < MAX_ROUNDS);
+  } catch (error) {
+    if (isConflict(error)) return 'changed';
+    // The error of a commit concerns the whole call.
+    if (isCommitting) throw error;
+    return (await hasChanged(upload, parts, rekey)) ? 'changed' : toObstacle(error);
+  }
+  s3.content.remove(generationsOf(parts));
+  return 'rekeyed';
+}
+
+async function encryptPart(
+  { value }: StoredPart,
+  { key, wrap }: Candidate,
+  keys: ObjectKeyPair,
+  content: NewContent,
+  { bucket, s3 }: Rekey,
+): Promise<PartRow> {
+  const head = openPartHead(keys.from, bindingOf(bucket.id, key, value.generation), value.head);
+  const { generation, gmac } = await content.reencrypt('part', value, keys, s3.content.newName());
+  return {
+    ...value,
+    earlier: inheritKeys('rekey', { earlier: value.earlier ?? [], wrap }, bucket, s3.clock.now()),
+    generation,
+    gmac,
+    head: sealPartHead(keys.to, bindingOf(bucket.id, key, generation), head),
+  };
+}
+
+const listParts = (upload: StoredUpload, { s3 }: Rekey): Promise<readonly StoredPart[]> =>
+  Array.fromAsync(scanAll(s3.rows, partTable, `${upload.id}/`));
+
+const generationsOf = (parts: readonly StoredPart[]): readonly string[] =>
+  parts.map(({ value }) => value.generation);
+
+/** A new part does not change the upload's row, so the commit requires that the gaps between parts are empty. */
+function expectNoOtherParts(upload: StoredUpload, parts: readonly StoredPart[]): readonly RowsChange[] {
+  const numbers = [0, ...parts.map(numberOf), PARTS_MAX + 1];
+  return numbers.flatMap((number, index) => {
+    const next = numbers[index + 1];
+    if (next === undefined || next === number + 1) return [];
+    const [after, before] = [partRowId(upload.id, number), partRowId(upload.id, next)];
+    return partTable.expectEmpty({ prefix: `${upload.id}/`, after, before });
+  });
+}
+
+/** Whether a client has ended the upload or replaced a part, either of which removes files. */
+async function hasChanged(upload: StoredUpload, parts: readonly StoredPart[], rekey: Rekey): Promise<boolean> {
+  if ((await rekey.s3.rows.get(uploadTable, upload.id))?.mac !== upload.mac) return true;
+  const present = new Set(generationsOf(await listParts(upload, rekey)));
+  return !generationsOf(parts).every((generation) => present.has(generation));
+}

@@ -1,0 +1,222 @@
+/**
+ * Gives one page of versions new keys, in place (docs/internals/decisions/rekey.md).
+ *
+ * The content is encrypted again under new names, while clients keep using the old content. One commit then
+ * switches the rows of the page, on the condition that they are as they were read. So a crash at any moment
+ * leaves each version whole, under either its old keys or its new ones.
+ *
+ * If a client has overwritten or deleted a version meanwhile, the new content is discarded. If it has changed
+ * only the tags or the lock, or a newer version has displaced it, the new row is built from the changed one.
+ */
+
+import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import type { Wrap } from '../../envelope/object-keys.ts';
+import { inheritKeys } from '../earlier-keys.ts';
+import type { ObjectRow, StoredObject } from '../rows.ts';
+import type { Contents } from '../storage/storage-reclaimer.ts';
+import type { SealedContent } from '../storage/write.ts';
+import { openHead, readPartList } from '../stored-object.ts';
+import { sealChangedHead } from '../versions/change-head.ts';
+import { findVersion } from '../versions/find-version.ts';
+import { tableOfRow } from '../versions/version-change.ts';
+import { VersionReader } from '../versions/version-reader.ts';
+import { isObject, orderOf, versionIdOf } from '../versions/version-rows.ts';
+import { commitReplacements, type Replacement } from './commit.ts';
+import { NewContent } from './new-content.ts';
+import { type Outcome, type Result, toObstacle } from './obstacle.ts';
+import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
+
+/** A page ends at the first of these limits: rows that were read, and versions and bytes to encrypt. */
+const MAX_ROWS = 1000;
+const MAX_VERSIONS = 200;
+const MAX_BYTES = 256 * 1024 ** 2;
+const CONCURRENCY = 16;
+
+/** The last version of the previous page. */
+export interface VersionPosition {
+  readonly after: string;
+  readonly order: number;
+}
+
+interface Version {
+  readonly key: string;
+  readonly row: StoredObject;
+}
+
+interface Planned extends Version {
+  readonly candidate: Candidate;
+  readonly destination: Destination;
+}
+
+interface Encrypted extends Planned {
+  readonly content: NewContent;
+  readonly wrap: Wrap;
+  /** The object, or its part list. */
+  readonly sealed: SealedContent;
+  readonly old: Contents;
+}
+
+/** Resolves with what was done, and with the position of the next page unless this was the last. */
+export async function rekeyVersions(rekey: Rekey, prefix: string, from: VersionPosition | undefined) {
+  using page = new VersionPage(rekey);
+  const { planned, next } = await page.plan(prefix, from);
+  await page.commit(await page.encrypt(planned));
+  return { results: page.results, next };
+}
+
+class VersionPage implements Disposable {
+  readonly results: Result[] = [];
+  readonly #rekey: Rekey;
+  readonly #planner: Planner;
+  readonly #contents = new DisposableStack();
+
+  constructor(rekey: Rekey) {
+    this.#rekey = rekey;
+    this.#planner = new Planner(rekey);
+  }
+
+  async plan(prefix: string, from: VersionPosition | undefined) {
+    const { bucket, call, s3 } = this.#rekey;
+    const reader = await VersionReader.open(s3.rows, { bucket: bucket.id, prefix, page: MAX_VERSIONS + 1, ...from });
+    const planned: Planned[] = [];
+    let bytes = 0;
+    for (let count = 1; ; count++) {
+      await call.budget.nextItem();
+      const read = await reader.next();
+      if (read === undefined) return { planned, next: undefined };
+      const { key, row } = read;
+      const plan = isObject(row) ? await this.#planVersion({ key, row }) : undefined;
+      if (plan !== undefined) planned.push(plan);
+      bytes += plan?.row.value.size ?? 0;
+      if (count === MAX_ROWS || planned.length === MAX_VERSIONS || bytes >= MAX_BYTES)
+        return { planned, next: { after: key, order: orderOf(row.value) } };
+    }
+  }
+
+  async encrypt(planned: readonly Planned[]): Promise<readonly Encrypted[]> {
+    const encrypted: Encrypted[] = [];
+    const waiting = [...planned];
+    const work = async (): Promise<void> => {
+      for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
+        try {
+          encrypted.push(await this.#encryptVersion(next));
+        } catch (error) {
+          // The content of an overwritten or deleted version disappears, which is not damage.
+          this.#report(next, (await this.#reread(next)) === undefined ? 'changed' : toObstacle(error));
+        }
+    };
+    // All writers must have ended before a failure frees what they wrote.
+    for (const ended of await Promise.allSettled(Array.from({ length: CONCURRENCY }, work)))
+      if (ended.status === 'rejected') throw ended.reason;
+    return encrypted;
+  }
+
+  async commit(encrypted: readonly Encrypted[]): Promise<void> {
+    let left = encrypted;
+    let attempts = 0;
+    await retryConflicts(async () => {
+      if (attempts++ > 0) left = (await Promise.all(left.map((each) => this.#refresh(each)))).flat();
+      left = (await Array.fromAsync(left, (each) => this.#confirm(each))).flat();
+      await commitReplacements(await Promise.all(left.map((each) => this.#replace(each))), this.#rekey);
+    });
+    this.#rekey.s3.reclaimer.reclaim(left.map(({ old }) => old));
+    for (const each of left) this.#report(each, 'rekeyed');
+  }
+
+  [Symbol.dispose](): void {
+    this.#contents.dispose();
+  }
+
+  async #planVersion(version: Version): Promise<Planned | undefined> {
+    try {
+      const candidate = await this.#candidateOf(version);
+      const destination = await this.#planner.plan(candidate);
+      if (destination !== undefined) return { ...version, candidate, destination };
+      this.#report(version, 'unchanged');
+    } catch (error) {
+      this.#report(version, toObstacle(error));
+    }
+    return undefined;
+  }
+
+  async #candidateOf({ key, row }: Version): Promise<Candidate> {
+    const { bucket, s3 } = this.#rekey;
+    const { head } = await openHead(bucket, key, row, s3);
+    const version = bucket.value.versioning && versionIdOf(row.value);
+    return { ...row.value, key, version, head, isUpload: false };
+  }
+
+  async #encryptVersion(planned: Planned): Promise<Encrypted> {
+    const { bucket, s3 } = this.#rekey;
+    const { key, row, candidate, destination } = planned;
+    const { generation, parts } = row.value;
+    const content = this.#contents.use(new NewContent(this.#rekey, key));
+    if (parts === undefined) {
+      const to = s3.content.newName();
+      const keys = await content.createKeys(candidate, destination, { from: generation, to });
+      const sealed = await content.reencrypt('object', row.value, keys, to);
+      return { ...planned, content, wrap: keys.wrap, sealed, old: row.value };
+    }
+    const keys = await content.createKeys(candidate, destination, { from: parts.upload, to: parts.upload });
+    const list = await readPartList(bucket, key, row, s3);
+    const sealed = await content.reencryptParts(list, generation, keys);
+    const old = { ...row.value, partFiles: list.parts.map((part) => part.generation) };
+    return { ...planned, content, wrap: keys.wrap, sealed, old };
+  }
+
+  /** Returns the version's present row, or undefined if it no longer has the same content and keys. */
+  async #reread({ key, row: { value } }: Version): Promise<StoredObject | undefined> {
+    const { bucket, s3 } = this.#rekey;
+    const row = await findVersion(bucket, key, versionIdOf(value), s3.rows);
+    if (row === undefined || !isObject(row)) return undefined;
+    const { generation, wrap } = row.value;
+    return generation === value.generation && wrap.objectKey === value.wrap.objectKey ? row : undefined;
+  }
+
+  async #refresh(version: Encrypted): Promise<readonly Encrypted[]> {
+    const row = await this.#reread(version);
+    if (row !== undefined)
+      return [{ ...version, row, candidate: await this.#candidateOf({ key: version.key, row }) }];
+    this.#report(version, 'changed');
+    return [];
+  }
+
+  async #confirm(version: Encrypted): Promise<readonly Encrypted[]> {
+    await this.#rekey.call.budget.nextItem();
+    try {
+      await this.#planner.confirm(version.candidate, version.destination, version.wrap);
+      return [version];
+    } catch (error) {
+      this.#report(version, toObstacle(error));
+      return [];
+    }
+  }
+
+  async #replace({ key, row, candidate, content, wrap, sealed, old }: Encrypted): Promise<Replacement> {
+    const { bucket, s3 } = this.#rekey;
+    const { place: _, parts, ...kept } = row.value;
+    const { generation, gmac, packed, manifest } = sealed;
+    // A retry may seal another head, so each gets an id of its own.
+    const head = await sealChangedHead(bucket, key, candidate.head, s3);
+    const value: ObjectRow = {
+      ...kept,
+      ...head,
+      earlier: inheritKeys('rekey', row.value, bucket, s3.clock.now()),
+      generation,
+      gmac,
+      ...(parts && { parts: { ...parts, list: manifest.size } }),
+      ...(packed && { place: packed.place }),
+      wrap,
+    };
+    const change = joinChanges(
+      tableOfRow(bucket.id, key, row).update(row, value),
+      s3.content.release([old.generation, ...(old.partFiles ?? [])]),
+    );
+    return { name: { key, versionId: versionIdOf(value) }, from: row.value.wrap, to: wrap, content, change };
+  }
+
+  #report({ key, row }: Version, outcome: Outcome): void {
+    this.results.push({ key, versionId: versionIdOf(row.value), outcome });
+  }
+}

@@ -1,0 +1,151 @@
+import { assertDefined } from '../../../../base/ids.ts';
+import { isConflict } from '../../../platform/database/conflict.ts';
+import { accessDenied, invalidArgument } from '../errors.ts';
+import { overtaken } from '../model/early-reply.ts';
+import { checkKmsSignature, contextOf, encryptionConditions } from '../model/encryption.ts';
+import { bucketArn, objectArn } from '../model/names.ts';
+import { Obstacle, type Outcome, type Result } from '../model/rekey/obstacle.ts';
+import type { Rekey } from '../model/rekey/planner.ts';
+import { rekeyUploads } from '../model/rekey/uploads.ts';
+import { rekeyVersions } from '../model/rekey/versions.ts';
+import { type BucketEncryption, bucketTable } from '../model/rows.ts';
+import { operation, type S3Answer } from '../operation.ts';
+
+/** Where a page starts. Uploads come first, so that one that is completed meanwhile is found as a version. */
+type Position =
+  | { readonly at: 'default key' }
+  | { readonly at: 'uploads'; readonly after: string }
+  | { readonly at: 'versions'; readonly after: string; readonly order: number };
+
+interface Input {
+  readonly keyId: string | undefined;
+  readonly prefix: string;
+  readonly position: Position;
+}
+
+interface Page {
+  readonly results: readonly Result[];
+  readonly next: Position | undefined;
+  /** The ARN of the key that this page made the bucket's default. */
+  readonly defaultKey?: string;
+}
+
+/**
+ * Lockholm's own operation, which S3 does not have (docs/internals/decisions/rekey.md). It gives one page of a
+ * bucket's versions and uploads new keys, and returns the marker of the next page.
+ */
+export const rekeyObjects = operation<Input>('RekeyObjects', {
+  method: 'POST',
+  on: 'bucket',
+  marker: ['rekey'],
+  readOnly: false,
+  isLong: true,
+  runsOnce: true,
+  query: ['key-id', 'prefix', 'marker'],
+  decode: ({ query }) => ({
+    keyId: query.get('key-id'),
+    prefix: query.get('prefix') ?? '',
+    position: decodeMarker(query.get('marker')),
+  }),
+  // The response names versions and uploads.
+  alsoNeeds: () => ['s3:ListBucketVersions', 's3:ListBucketMultipartUploads'],
+  audit: ({ keyId, prefix }) => ({ ...(keyId !== undefined && { keyId }), prefix }),
+  async run(input, { bucket, may, early }, call, s3) {
+    checkKmsSignature(call);
+    call.record.additionalEventData = { materials: [] };
+    // One large version can take longer than a client waits for a response.
+    early?.offer([]);
+    const rekey = { bucket: assertDefined(bucket, 'bucket'), keyId: input.keyId, may, call, s3 };
+    try {
+      return answer(await rekeyPage(rekey, input));
+    } catch (error) {
+      throw isConflict(error) ? overtaken() : error;
+    }
+  },
+});
+
+/** A call has one commit, so a page ends with the first step that may have used it. */
+async function rekeyPage(rekey: Rekey, { keyId, prefix, position }: Input): Promise<Page> {
+  switch (position.at) {
+    case 'default key': {
+      const defaultKey = keyId !== undefined && prefix === '' && (await setDefaultKey(keyId, rekey));
+      return { results: [], next: { at: 'uploads', after: '' }, ...(defaultKey && { defaultKey }) };
+    }
+    case 'uploads': {
+      const { results, next } = await rekeyUploads(rekey, prefix, position.after);
+      return {
+        results,
+        next: next === undefined ? { at: 'versions', after: '', order: 0 } : { at: 'uploads', after: next },
+      };
+    }
+    case 'versions': {
+      const { after, order } = position;
+      const { results, next } = await rekeyVersions(rekey, prefix, after === '' ? undefined : { after, order });
+      return { results, next: next && { at: 'versions', ...next } };
+    }
+  }
+}
+
+/**
+ * Makes the key the bucket's default before any version moves, so that new objects are not left behind.
+ * Resolves with its ARN, or with undefined if it was the default already.
+ */
+async function setDefaultKey(keyId: string, { bucket, may, call, s3 }: Rekey): Promise<string | undefined> {
+  const old = bucket.value.encryption;
+  const arn = old.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, '*');
+  const { keyArn } = await s3.keys.currentMaterial(call, keyId, contextOf(arn, undefined));
+  if (old.algorithm !== 'AES256' && old.key === keyArn) return undefined;
+  const algorithm = old.algorithm === 'AES256' ? 'aws:kms' : old.algorithm;
+  const encryption: BucketEncryption = { ...old, algorithm, key: keyArn };
+  if (!(await may('s3:PutEncryptionConfiguration')))
+    throw accessDenied('Moving a bucket to another key needs the permission s3:PutEncryptionConfiguration.');
+  if (!(await may('s3:PutObject', { key: '*', encryption: encryptionConditions(encryption) })))
+    throw accessDenied(`You may not upload to this bucket under ${keyArn}. Check the bucket policy.`);
+  call.record.additionalEventData = { materials: [], encryption: { ...encryption } };
+  await call.commit(bucketTable.update(bucket, { ...bucket.value, encryption, hasDefaultEncryption: false }));
+  return keyArn;
+}
+
+function answer({ results, next, defaultKey }: Page): S3Answer {
+  const count = (wanted: Outcome) => String(results.filter(({ outcome }) => outcome === wanted).length);
+  const left = results.flatMap(({ key, versionId, uploadId, outcome }) =>
+    outcome instanceof Obstacle
+      ? {
+          // XML cannot carry every character of a key.
+          Key: encodeURIComponent(key),
+          ...(versionId !== undefined && { VersionId: versionId }),
+          ...(uploadId !== undefined && { UploadId: uploadId }),
+          Reason: outcome.message,
+          ...(outcome.until !== undefined && { Until: new Date(outcome.until).toISOString() }),
+        }
+      : [],
+  );
+  return {
+    xml: [
+      'RekeyObjectsResult',
+      {
+        Rekeyed: count('rekeyed'),
+        Unchanged: count('unchanged'),
+        Changed: count('changed'),
+        Left: left,
+        ...(defaultKey !== undefined && { DefaultKey: defaultKey }),
+        ...(next && { NextMarker: encodeMarker(next) }),
+      },
+    ],
+  };
+}
+
+function encodeMarker(position: Position): string {
+  if (position.at === 'default key') return '';
+  const order = position.at === 'versions' ? String(position.order) : '';
+  return Buffer.from(`${order}:${position.after}`).toString('base64url');
+}
+
+/** Throws InvalidArgument unless the text has the form that `encodeMarker` returns. */
+function decodeMarker(marker = ''): Position {
+  if (marker === '') return { at: 'default key' };
+  const [, order, after] = /^(\d{0,14}):(.*)$/s.exec(Buffer.from(marker, 'base64url').toString()) ?? [];
+  if (after === undefined || after.includes('\0'))
+    throw invalidArgument('The marker is not one that an earlier page returned.', 'marker', marker);
+  return order === '' ? { at: 'uploads', after } : { at: 'versions', after, order: Number(order) };
+}
