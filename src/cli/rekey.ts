@@ -29,9 +29,13 @@ const defineCommand = (program: Command) =>
     addServerOptions(
       program
         .command('rekey')
-        .argument('<bucket>', 'BUCKET, s3://BUCKET or s3://BUCKET/PREFIX')
+        .argument('<bucket>', 'BUCKET, or part of one: s3://BUCKET/FOLDER/ or s3://BUCKET/OBJECT')
         .description('re-encrypt every version in a bucket, in place; if interrupted, run it again')
-        .option('--key <key>', `${KEY_HELP} to move to (default: the newest material of each version’s key)`, parseKeyArgument)
+        .option(
+          '--key <key>',
+          `${KEY_HELP} to move to (default: the newest material of each version’s key)`,
+          parseKeyArgument,
+        )
         .addHelpText('after', '\nExit code 3 means that some versions were not re-encrypted.'),
     ),
   );
@@ -82,7 +86,7 @@ async function rekey(name: string, options: Options): Promise<void> {
   const result = await runPasses(await ApiClient.open(options), scope, progress.show).finally(progress.end);
   const { Rekeyed, Unchanged, DefaultKey, Left, IsSettled } = result;
   const isEmpty = Rekeyed + Unchanged + Left.length === 0;
-  if (isEmpty && scope.prefix !== '') throw new Failure(`No object matches ${name}. Check the name.`);
+  if (isEmpty && scope.prefix !== '') throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
   if (Left.length > 0 || !IsSettled) process.exitCode = EXIT_INCOMPLETE;
   if (options.json) return printJson(result);
   printLines([
@@ -136,7 +140,8 @@ async function runPass(api: ApiClient, scope: Scope, onPage: (pass: Pass) => voi
 
 /** Repeating a page is harmless. A server that does not answer the first one is probably not the right one. */
 async function requestPage(api: ApiClient, { bucket, prefix, keyId }: Scope, marker: string | undefined) {
-  const query = { rekey: '', 'key-id': keyId, prefix, marker };
+  const exact = prefix === '' || prefix.endsWith('/') ? undefined : '';
+  const query = { rekey: '', 'key-id': keyId, prefix, exact, marker };
   const isTransient = (error: unknown): boolean =>
     error instanceof ApiFailure ? isServerFault(error) : marker !== undefined;
   const { body } = await retry(() => api.s3({ method: 'POST', bucket, query }), {

@@ -59,7 +59,7 @@ const rotate: Change = async (api, { KeyId, Origin, CustomKeyStoreId }, name, op
     throw new Failure(`${name} is in HSMs, so it cannot be rotated. Create a new key, and move your objects to it:
   ${commandLine(options, 'key', 'create', 'NEW_KEY', '--key-store', store)}
   ${commandLine(options, 'key', 'rekey', 's3://BUCKET', '--key', 'NEW_KEY')}
-Keep the old key while volumes, earlier versions of objects or other data still need it.`);
+Keep the old key while volumes or other data still need it.`);
   }
   await api.call(kms, 'RotateKeyOnDemand', { KeyId });
   return `${name} was rotated. Existing data stays under its earlier material.`;

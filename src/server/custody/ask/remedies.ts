@@ -295,7 +295,7 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
       ]
     : [
         kind === 'bucket' || kind === 'object'
-          ? sh`lockholm key rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
+          ? sh`lockholm key rekey ${name} --key NEW_KEY`
           : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
         ...ERASE_OBJECTS,
         ...replaceBackups(collected),

@@ -106,7 +106,12 @@ const WRITES: ReadonlySet<string> = new Set([
   'UpdateObjectEncryption',
   'RekeyObjects',
 ]);
-const COPIES: ReadonlySet<string> = new Set(['CopyObject', 'UploadPartCopy', 'UpdateObjectEncryption', 'RekeyObjects']);
+const COPIES: ReadonlySet<string> = new Set([
+  'CopyObject',
+  'UploadPartCopy',
+  'UpdateObjectEncryption',
+  'RekeyObjects',
+]);
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */

@@ -4,7 +4,8 @@ import { checksumKindXml, checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
 import { partTable } from '../model/multipart/upload-rows.ts';
-import { checkSameKey,
+import {
+  checkSameKey,
   numberOf,
   openPartHeadKey,
   PARTS_MAX,

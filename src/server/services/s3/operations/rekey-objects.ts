@@ -17,9 +17,7 @@ type Position =
   | { readonly at: 'uploads'; readonly after: string }
   | { readonly at: 'versions'; readonly after: string; readonly order: number };
 
-interface Input {
-  readonly keyId: string | undefined;
-  readonly prefix: string;
+interface Input extends Pick<Rekey, 'isExact' | 'keyId' | 'prefix'> {
   readonly position: Position;
 }
 
@@ -41,23 +39,24 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
   readOnly: false,
   isLong: true,
   runsOnce: true,
-  query: ['key-id', 'prefix', 'marker'],
+  query: ['key-id', 'prefix', 'exact', 'marker'],
   decode: ({ query }) => ({
     keyId: query.get('key-id'),
     prefix: query.get('prefix') ?? '',
+    isExact: query.has('exact'),
     position: decodeMarker(query.get('marker')),
   }),
   // The response names versions and uploads.
   alsoNeeds: () => ['s3:ListBucketVersions', 's3:ListBucketMultipartUploads'],
-  audit: ({ keyId, prefix }) => ({ ...(keyId !== undefined && { keyId }), prefix }),
-  async run(input, { bucket, may, early }, call, s3) {
+  audit: ({ keyId, prefix, isExact }) => ({ ...(keyId !== undefined && { keyId }), prefix, exact: isExact }),
+  async run({ position, ...scope }, { bucket, may, early }, call, s3) {
     checkKmsSignature(call);
     call.record.additionalEventData = { materials: [] };
     // One large version can take longer than a client waits for a response.
     early?.offer([]);
-    const rekey = { bucket: assertDefined(bucket, 'bucket'), keyId: input.keyId, may, call, s3 };
+    const rekey = { ...scope, bucket: assertDefined(bucket, 'bucket'), may, call, s3 };
     try {
-      return answer(await rekeyPage(rekey, input));
+      return answer(await rekeyPage(rekey, position));
     } catch (error) {
       throw isConflict(error) ? overtaken() : error;
     }
@@ -65,14 +64,15 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
 });
 
 /** A call has one commit, so a page ends with the first step that may have used it. */
-async function rekeyPage(rekey: Rekey, { keyId, prefix, position }: Input): Promise<Page> {
+async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
+  const { keyId, prefix } = rekey;
   switch (position.at) {
     case 'default key': {
       const defaultKey = keyId !== undefined && prefix === '' && (await setDefaultKey(keyId, rekey));
       return { results: [], next: { at: 'uploads', after: '' }, ...(defaultKey && { defaultKey }) };
     }
     case 'uploads': {
-      const { results, next } = await rekeyUploads(rekey, prefix, position.after);
+      const { results, next } = await rekeyUploads(rekey, position.after);
       return {
         results,
         next: next === undefined ? { at: 'versions', after: '', order: 0 } : { at: 'uploads', after: next },
@@ -80,7 +80,9 @@ async function rekeyPage(rekey: Rekey, { keyId, prefix, position }: Input): Prom
     }
     case 'versions': {
       const { after, order } = position;
-      const { results, next } = await rekeyVersions(rekey, prefix, after === '' ? undefined : { after, order });
+      const { results, next } = await rekeyVersions(rekey,
+        after === '' ? undefined : { after, order },
+      );
       return { results, next: next && { at: 'versions', ...next } };
     }
   }

@@ -126,7 +126,11 @@ export async function writePartList(
   const listKey = (await bucketKeyOf(bucket, s3)).partsKey(binding);
   try {
     const digests = digestsFor({}, false);
-    return await writeSealed({ payload: bodyOfBytes(list), checks: {}, digests, generation, binding }, listKey, s3);
+    return await writeSealed(
+      { payload: bodyOfBytes(list), checks: {}, digests, generation, binding },
+      listKey,
+      s3,
+    );
   } finally {
     listKey.erase();
   }

@@ -71,7 +71,9 @@ export class NewContent implements Disposable {
     // The key of an upload stays bound to its id, and a data key MUST NOT wrap two keys for one generation.
     const keys = generations.from === generations.to ? s3.keys.withoutSharedDataKeys() : s3.keys;
     return retry(async () => {
-      const made = createObjectKey({ encryption, context }, this.#key, generations.to, bucket, call, { keys });
+      const made = createObjectKey({ encryption, context }, this.#key, generations.to, bucket, call, {
+        keys,
+      });
       this.#objectKeys.push(made.objectKey);
       return { from, to: made.objectKey, wrap: await made.wrap };
     }, WHILE_THROTTLED);

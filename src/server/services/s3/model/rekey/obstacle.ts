@@ -22,7 +22,8 @@ export function toObstacle(error: unknown): Obstacle {
   if (error instanceof Obstacle) return error;
   if (error instanceof AlteredObject || error instanceof MissingObject || isMissingFile(error))
     return new Obstacle('Its content is damaged or missing. Ask the operator to restore it from a backup.');
-  if (error instanceof QuotaError) return new Obstacle(`There is no space for a copy of it. ${error.message}`);
+  if (error instanceof QuotaError)
+    return new Obstacle(`There is no space for a copy of it. ${error.message}`);
   if (error instanceof ServiceError) return new Obstacle(error.wireMessage ?? error.code);
   throw error;
 }

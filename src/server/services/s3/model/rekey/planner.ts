@@ -38,6 +38,9 @@ export interface Destination {
 /** What one call of RekeyObjects works with. */
 export interface Rekey {
   readonly bucket: StoredBucket;
+  readonly prefix: string;
+  /** Whether `prefix` is the whole name of one object. */
+  readonly isExact: boolean;
   /** The KMS key that all versions move to. If it is absent, each version keeps its key. */
   readonly keyId: string | undefined;
   readonly may: S3Target['may'];
@@ -82,7 +85,8 @@ export class Planner {
     const bucketKey = wrap.by === 'kms' ? wrap.of === 'bucket' : bucket.value.encryption.bucketKey === true;
     const arn = bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key);
     const material =
-      this.#materials.get(keyId) ?? (await s3.keys.currentMaterial(call, keyId, contextOf(arn, head.context)));
+      this.#materials.get(keyId) ??
+      (await s3.keys.currentMaterial(call, keyId, contextOf(arn, head.context)));
     this.#materials.set(keyId, material);
     const algorithm = wrap.by === 'kms' && wrap.outer !== undefined ? 'aws:kms:dsse' : 'aws:kms';
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };

@@ -35,8 +35,8 @@ const MAX_ROUNDS = 4;
  * Looks at the uploads that follow the name `after`, and stops at the first that it encrypts again. Resolves
  * with what was done, and with the name to continue after unless there are no more uploads.
  */
-export async function rekeyUploads(rekey: Rekey, prefix: string, after: string) {
-  const { bucket, call, s3 } = rekey;
+export async function rekeyUploads(rekey: Rekey, after: string) {
+  const { bucket, prefix, isExact, call, s3 } = rekey;
   const start = `${bucket.id}/`;
   const planner = new Planner(rekey);
   const results: Result[] = [];
@@ -45,6 +45,7 @@ export async function rekeyUploads(rekey: Rekey, prefix: string, after: string) 
     await call.budget.nextItem();
     const name = upload.id.slice(start.length);
     const { key, id: uploadId } = parseUploadName(name);
+    if (isExact && key !== prefix) break;
     const plan = await planUpload(upload, key, planner, rekey).catch(toObstacle);
     const isPlanned = plan !== 'unchanged' && 'destination' in plan;
     const outcome = isPlanned ? await rekeyUpload(plan, planner, rekey) : plan;
@@ -156,7 +157,11 @@ function expectNoOtherParts(upload: StoredUpload, parts: readonly StoredPart[]):
 }
 
 /** Whether a client has ended the upload or replaced a part, either of which removes files. */
-async function hasChanged(upload: StoredUpload, parts: readonly StoredPart[], rekey: Rekey): Promise<boolean> {
+async function hasChanged(
+  upload: StoredUpload,
+  parts: readonly StoredPart[],
+  rekey: Rekey,
+): Promise<boolean> {
   if ((await rekey.s3.rows.get(uploadTable, upload.id))?.mac !== upload.mac) return true;
   const present = new Set(generationsOf(await listParts(upload, rekey)));
   return !generationsOf(parts).every((generation) => present.has(generation));

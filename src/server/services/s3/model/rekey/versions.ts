@@ -58,9 +58,9 @@ interface Encrypted extends Planned {
 }
 
 /** Resolves with what was done, and with the position of the next page unless this was the last. */
-export async function rekeyVersions(rekey: Rekey, prefix: string, from: VersionPosition | undefined) {
+export async function rekeyVersions(rekey: Rekey, from: VersionPosition | undefined) {
   using page = new VersionPage(rekey);
-  const { planned, next } = await page.plan(prefix, from);
+  const { planned, next } = await page.plan(from);
   await page.commit(await page.encrypt(planned));
   return { results: page.results, next };
 }
@@ -76,15 +76,20 @@ class VersionPage implements Disposable {
     this.#planner = new Planner(rekey);
   }
 
-  async plan(prefix: string, from: VersionPosition | undefined) {
-    const { bucket, call, s3 } = this.#rekey;
-    const reader = await VersionReader.open(s3.rows, { bucket: bucket.id, prefix, page: MAX_VERSIONS + 1, ...from });
+  async plan(from: VersionPosition | undefined) {
+    const { bucket, prefix, isExact, call, s3 } = this.#rekey;
+    const reader = await VersionReader.open(s3.rows, {
+      bucket: bucket.id,
+      prefix,
+      page: MAX_VERSIONS + 1,
+      ...from,
+    });
     const planned: Planned[] = [];
     let bytes = 0;
     for (let count = 1; ; count++) {
       await call.budget.nextItem();
       const read = await reader.next();
-      if (read === undefined) return { planned, next: undefined };
+      if (read === undefined || (isExact && read.key !== prefix)) return { planned, next: undefined };
       const { key, row } = read;
       const plan = isObject(row) ? await this.#planVersion({ key, row }) : undefined;
       if (plan !== undefined) planned.push(plan);
