@@ -86,7 +86,8 @@ async function rekey(name: string, options: Options): Promise<void> {
   const result = await runPasses(await ApiClient.open(options), scope, progress.show).finally(progress.end);
   const { Rekeyed, Unchanged, DefaultKey, Left, IsSettled } = result;
   const isEmpty = Rekeyed + Unchanged + Left.length === 0;
-  if (isEmpty && scope.prefix !== '') throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
+  if (isEmpty && scope.prefix !== '')
+    throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
   if (Left.length > 0 || !IsSettled) process.exitCode = EXIT_INCOMPLETE;
   if (options.json) return printJson(result);
   printLines([

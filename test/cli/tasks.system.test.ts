@@ -112,8 +112,8 @@ test('the commands that are printed for an object with a hostile name run as pri
   // A new key helps against an intruder, but not against the provider.
   const advice = await run(`${hint?.replace('ask provider', 'ask intruder')} --steps`, 3);
   const moved = await follow(advice, /lockholm key rekey .*/);
-  assert.match(moved, /: 1\. Already under it: 0/);
-  await follow(moved, /aws s3api .*/);
+  assert.match(moved, /: 1\. Already under the newest material: 0/);
+  await follow(moved, /lockholm custody report .*/);
 });
 
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {

@@ -211,7 +211,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
   assert.equal((await ask('operator', 's3://moved')).Level, 'for-ever');
   assert.equal(await readFromBackup('earlier'), 'text');
   assert.equal(
-    await follow('operator', 's3://moved', /^Delete.*backup delete \S+ --yes$/s),
+    await follow('operator', 's3://moved', /^lockholm admin storage erase.*backup delete \S+ --yes$/s),
     'for-ever, then for-now',
   );
   await run('lockholm key-store disconnect NEW_STORE');

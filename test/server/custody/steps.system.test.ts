@@ -104,7 +104,7 @@ class Reader {
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
     [
-      /^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|Consider the cost|Attach that disk)/,
+      /^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
       () => {},
     ],
     [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],

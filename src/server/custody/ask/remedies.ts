@@ -202,7 +202,7 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
   return [
     {
       what: 'remove the earlier copies',
-      steps: [...(found.earlier?.length ? ERASE_OBJECTS : []), ...replaceBackups(collected)],
+      steps: [...(found.earlier?.length ? eraseEarlierRows(found) : []), ...replaceBackups(collected)],
       changeSubject: (subject) => ({
         ...subject,
         earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
@@ -214,9 +214,23 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
   ];
 }
 
+const ERASE_ROWS = 'lockholm admin storage erase';
+
 const ERASE_OBJECTS = [
   'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
-  'lockholm admin storage erase',
+  ERASE_ROWS,
+];
+
+/** A rekey leaves no version under the old key, but the source of a copy may still be under it. */
+const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): readonly string[] => [
+  ...new Set(
+    earlier.flatMap(({ servedBy }) =>
+      servedBy
+        ? `Move all of s3://${servedBy.id} off the earlier key with lockholm key rekey, or delete what is under it.`
+        : [],
+    ),
+  ),
+  ERASE_ROWS,
 ];
 
 const ERASE_BUCKET = [
@@ -286,7 +300,7 @@ const underNewKey =
     return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
   };
 
-const moveData = ({ found: { kind, name, disk }, collected }: Situation): readonly string[] =>
+const moveData = ({ found: { kind, name, disk, earlier = [] }, collected }: Situation): readonly string[] =>
   disk
     ? [
         'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy. Attach them only while they are needed.',
@@ -297,7 +311,7 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
         kind === 'bucket' || kind === 'object'
           ? sh`lockholm key rekey ${name} --key NEW_KEY`
           : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
-        ...ERASE_OBJECTS,
+        ...eraseEarlierRows({ earlier }),
         ...replaceBackups(collected),
       ];
 

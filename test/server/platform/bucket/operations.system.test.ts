@@ -63,7 +63,7 @@ test('objects are readable after `rekey` and `storage erase`, without their earl
   await site.putMultipart('/files/joined');
   assert.match(
     await run('key', 'rekey', 's3://files', '--key', later, '--data', path('data')),
-    /Re-encrypted under \S+ 3\..*provider of backup repo may keep/s,
+    /^Versions re-encrypted: 3\./,
   );
   await run('admin', 'storage', 'erase', '--data', path('data'));
   await kms('DisableKey', { KeyId: earlier });

@@ -80,9 +80,7 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
     }
     case 'versions': {
       const { after, order } = position;
-      const { results, next } = await rekeyVersions(rekey,
-        after === '' ? undefined : { after, order },
-      );
+      const { results, next } = await rekeyVersions(rekey, after === '' ? undefined : { after, order });
       return { results, next: next && { at: 'versions', ...next } };
     }
   }
