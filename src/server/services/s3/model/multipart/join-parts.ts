@@ -102,10 +102,10 @@ export async function joinParts(
   const values = kind?.type === 'COMPOSITE' ? found.map((part) => part.checksum?.value ?? '') : [];
   const sums = checksum && { sums: sealPartSums(objectKey, binding, { ...checksum, parts: values }) };
   const list = encodePartList({ parts, ...sums });
-  const sealed = await writePartList(list, generation, bucket, key, s3);
+  const { sealed, members } = await writePartList(list, generation, bucket, key, s3);
   return {
     written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
-    parts: { count: parts.length, list: sealed.manifest.size, upload: idOf(upload) },
+    parts: { count: parts.length, ...members, upload: idOf(upload) },
     size,
     etag: etagOfParts(asked.parts),
     checksum,
@@ -114,23 +114,32 @@ export async function joinParts(
   };
 }
 
-/** Writes an encoded part list under the bucket key. It takes ownership of `list`. */
+export interface WrittenPartList {
+  readonly sealed: SealedContent;
+  /** What the object's row needs in order to read the list. */
+  readonly members: Pick<ObjectParts, 'bucketKey' | 'list'>;
+}
+
+/** Writes an encoded part list under the newest bucket key. It takes ownership of `list`. */
 export async function writePartList(
   list: Buffer,
   generation: string,
   bucket: StoredBucket,
   key: string,
   s3: S3,
-): Promise<SealedContent> {
+): Promise<WrittenPartList> {
   const binding = bindingOf(bucket.id, key, generation);
-  const listKey = (await bucketKeyOf(bucket, s3)).partsKey(binding);
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  const { newest } = bucketKey;
+  const listKey = bucketKey.partsKey(binding, newest);
   try {
     const digests = digestsFor({}, false);
-    return await writeSealed(
+    const sealed = await writeSealed(
       { payload: bodyOfBytes(list), checks: {}, digests, generation, binding },
       listKey,
       s3,
     );
+    return { sealed, members: { list: sealed.manifest.size, ...(newest > 0 && { bucketKey: newest }) } };
   } finally {
     listKey.erase();
   }

@@ -10,7 +10,7 @@ import type { Wrap } from '../../envelope/object-keys.ts';
 import { encodePartList, openPartSums, type PartList, sealPartSums } from '../../envelope/part-list.ts';
 import { ObjectReader } from '../../envelope/reader.ts';
 import { digestsFor } from '../checks.ts';
-import { writePartList } from '../multipart/join-parts.ts';
+import { type WrittenPartList, writePartList } from '../multipart/join-parts.ts';
 import { bindingOf, type ObjectRow } from '../rows.ts';
 import {
   bodyOf,
@@ -114,7 +114,7 @@ export class NewContent implements Disposable {
   }
 
   /** Encrypts every part of an object again, and writes their new list. `old` is the old list's generation. */
-  async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<SealedContent> {
+  async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<WrittenPartList> {
     const { bucket, s3 } = this.#rekey;
     const parts = await Array.fromAsync(list.parts, async (part) => {
       const { generation, gmac } = await this.reencrypt('part', part, keys, s3.content.newName());
@@ -124,7 +124,9 @@ export class NewContent implements Disposable {
     const sums = list.sums && openPartSums(keys.from, bindingOf(bucket.id, this.#key, old), list.sums);
     const sealed = sums && sealPartSums(keys.to, bindingOf(bucket.id, this.#key, generation), sums);
     const bytes = encodePartList({ parts, ...(sealed && { sums: sealed }) });
-    return this.#add(await writePartList(bytes, generation, bucket, this.#key, s3));
+    const written = await writePartList(bytes, generation, bucket, this.#key, s3);
+    await this.#add(written.sealed);
+    return written;
   }
 
   /** Frees one part that is no longer wanted. */

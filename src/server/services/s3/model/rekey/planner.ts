@@ -17,6 +17,7 @@ import { BYPASS_ACTION, isLocked } from '../lock.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { BucketEncryption, ObjectRow, StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
+import { bucketKeyOf } from '../stored-object.ts';
 import { Obstacle } from './obstacle.ts';
 
 /** A version, or an upload in progress. */
@@ -26,6 +27,8 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly version: string | undefined;
   readonly isUpload: boolean;
   readonly head: ObjectHead;
+  /** The head as it is stored, in base64. */
+  readonly sealedHead: string;
 }
 
 /** Where a version goes. */
@@ -92,9 +95,14 @@ export class Planner {
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
   }
 
-  async #isAt({ wrap, earlier }: Candidate, { material }: Destination): Promise<boolean> {
+  async #isAt({ wrap, earlier, sealedHead }: Candidate, { material }: Destination): Promise<boolean> {
+    const { bucket, s3 } = this.#rekey;
     // UpdateObjectEncryption keeps the object key, which the holders of the earlier key may have.
     if (earlier.some(({ isRewrapped }) => isRewrapped)) return false;
+    const bucketKey = await bucketKeyOf(bucket, s3);
+    if (bucketKey.numberOf(Buffer.from(sealedHead, 'base64')) !== bucketKey.newest) return false;
+    const byRoot = wrap.by === 's3-root' ? wrap : wrap.by === 'kms' ? wrap.outer : undefined;
+    if (byRoot && byRoot.root !== (await s3.keys.currentRoot(bucket.value.account))) return false;
     if (wrap.by !== 'kms') return material === undefined;
     return wrap.keyArn === material?.keyArn && wrap.materialId === material.materialId;
   }

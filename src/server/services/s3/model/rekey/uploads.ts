@@ -22,6 +22,7 @@ import {
 } from '../multipart/upload-rows.ts';
 import { idOf, numberOf, PARTS_MAX, parseUploadName, partRowId, uploadHead } from '../multipart/uploads.ts';
 import { bindingOf } from '../rows.ts';
+import { bucketKeyOf } from '../stored-object.ts';
 import { commitReplacements } from './commit.ts';
 import { NewContent, type ObjectKeyPair } from './new-content.ts';
 import { type Outcome, type Result, toObstacle } from './obstacle.ts';
@@ -68,15 +69,24 @@ async function planUpload(
   { bucket, s3 }: Rekey,
 ): Promise<Planned | 'unchanged'> {
   const head = await uploadHead(bucket, key, upload, s3);
-  const modified = upload.value.created;
-  const candidate = { ...upload.value, key, version: undefined, isUpload: true, earlier: [], modified, head };
+  const { created: modified, head: sealedHead } = upload.value;
+  const candidate = {
+    ...upload.value,
+    key,
+    version: undefined,
+    isUpload: true,
+    earlier: [],
+    modified,
+    head,
+    sealedHead,
+  };
   const destination = await planner.plan(candidate);
   return destination === undefined ? 'unchanged' : { upload, candidate, destination };
 }
 
 async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Promise<Outcome> {
   const { upload, candidate, destination } = planned;
-  const { s3 } = rekey;
+  const { bucket, s3 } = rekey;
   const { key } = candidate;
   const uploadId = idOf(upload);
   using content = new NewContent(rekey, key);
@@ -85,6 +95,9 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
   let isCommitting = false;
   try {
     const keys = await content.createKeys(candidate, destination, { from: uploadId, to: uploadId });
+    // The head is the same, so sealing it again under an unchanged bucket key repeats the ciphertext.
+    const bucketKey = await bucketKeyOf(bucket, s3);
+    const head = bucketKey.sealHead(bindingOf(bucket.id, key, uploadId), candidate.head).toString('base64');
     /** The new rows, by the generation of the old part. */
     const encrypted = new Map<string, PartRow>();
     const attempt = async (): Promise<void> => {
@@ -101,7 +114,7 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
       // The client may have replaced a part since an earlier round.
       for (const [from, to] of encrypted) if (!old.has(from)) content.discard(to.generation);
       const change = joinChanges(
-        uploadTable.update(upload, { ...upload.value, wrap: keys.wrap }),
+        uploadTable.update(upload, { ...upload.value, head, wrap: keys.wrap }),
         updates,
         expectNoOtherParts(upload, parts),
         s3.content.release([...old]),

@@ -13,7 +13,7 @@ import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { inheritKeys } from '../earlier-keys.ts';
-import type { ObjectRow, StoredObject } from '../rows.ts';
+import type { ObjectParts, ObjectRow, StoredObject } from '../rows.ts';
 import type { Contents } from '../storage/storage-reclaimer.ts';
 import type { SealedContent } from '../storage/write.ts';
 import { openHead, readPartList } from '../stored-object.ts';
@@ -54,6 +54,7 @@ interface Encrypted extends Planned {
   readonly wrap: Wrap;
   /** The object, or its part list. */
   readonly sealed: SealedContent;
+  readonly parts?: ObjectParts;
   readonly old: Contents;
 }
 
@@ -149,7 +150,7 @@ class VersionPage implements Disposable {
     const { bucket, s3 } = this.#rekey;
     const { head } = await openHead(bucket, key, row, s3);
     const version = bucket.value.versioning && versionIdOf(row.value);
-    return { ...row.value, key, version, head, isUpload: false };
+    return { ...row.value, key, version, head, sealedHead: row.value.head, isUpload: false };
   }
 
   async #encryptVersion(planned: Planned): Promise<Encrypted> {
@@ -165,9 +166,10 @@ class VersionPage implements Disposable {
     }
     const keys = await content.createKeys(candidate, destination, { from: parts.upload, to: parts.upload });
     const list = await readPartList(bucket, key, row, s3);
-    const sealed = await content.reencryptParts(list, generation, keys);
+    const { sealed, members } = await content.reencryptParts(list, generation, keys);
     const old = { ...row.value, partFiles: list.parts.map((part) => part.generation) };
-    return { ...planned, content, wrap: keys.wrap, sealed, old };
+    const listed = { count: parts.count, ...members, upload: parts.upload };
+    return { ...planned, content, wrap: keys.wrap, sealed, parts: listed, old };
   }
 
   /** Returns the version's present row, or undefined if it no longer has the same content and keys. */
@@ -198,10 +200,19 @@ class VersionPage implements Disposable {
     }
   }
 
-  async #replace({ key, row, candidate, content, wrap, sealed, old }: Encrypted): Promise<Replacement> {
+  async #replace({
+    key,
+    row,
+    candidate,
+    content,
+    wrap,
+    sealed,
+    parts,
+    old,
+  }: Encrypted): Promise<Replacement> {
     const { bucket, s3 } = this.#rekey;
-    const { place: _, parts, ...kept } = row.value;
-    const { generation, gmac, packed, manifest } = sealed;
+    const { place: _, ...kept } = row.value;
+    const { generation, gmac, packed } = sealed;
     // A retry may seal another head, so each gets an id of its own.
     const head = await sealChangedHead(bucket, key, candidate.head, s3);
     const value: ObjectRow = {
@@ -210,7 +221,7 @@ class VersionPage implements Disposable {
       earlier: inheritKeys('rekey', row.value, bucket, s3.clock.now()),
       generation,
       gmac,
-      ...(parts && { parts: { ...parts, list: manifest.size } }),
+      ...(parts && { parts }),
       ...(packed && { place: packed.place }),
       wrap,
     };
