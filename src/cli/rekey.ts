@@ -139,7 +139,7 @@ async function runPass(api: ApiClient, scope: Scope, onPage: (pass: Pass) => voi
   return pass;
 }
 
-/** Repeating a page is harmless. A server that does not answer the first one is probably not the right one. */
+/** Repeating a page is harmless. If the first one gets no response, the address is probably wrong. */
 async function requestPage(api: ApiClient, { bucket, prefix, keyId }: Scope, marker: string | undefined) {
   const exact = prefix === '' || prefix.endsWith('/') ? undefined : '';
   const query = { rekey: '', 'key-id': keyId, prefix, exact, marker };

@@ -133,7 +133,7 @@ test('a folder or one object moves alone, over several pages', async () => {
   assert.equal((await raw('POST', `/${Bucket}?rekey&marker=x`)).code, 'InvalidArgument');
 });
 
-test('an upload in progress moves with its parts, and its client can go on', async () => {
+test('an upload in progress moves with its parts, and its client can complete it', async () => {
   const object = { Bucket: 'uploading', Key: 'key' };
   const old = await newKey();
   await s3.createBucket(object);

@@ -258,8 +258,8 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
    */
   modelled?(input: Input): Input;
   /**
-   * Set if the work is too costly to repeat. The pipeline then does not restart the call after a conflict, and
-   * `run` MUST retry its commit itself.
+   * Set if the work is too costly to repeat. The pipeline then does not restart the call after a conflict,
+   * and `run` MUST retry its commit itself.
    */
   readonly runsOnce?: true;
 }

@@ -182,6 +182,8 @@ async function referenceKeys(action: string): Promise<readonly string[]> {
   const [service = '', name = ''] = action.split(':');
   // The reference predates these two operations, which have at least the keys of any use of a KMS key.
   if (/^kms:(?:En|De)capsulate$/.test(action)) return referenceKeys('kms:GetPublicKey');
+  // This action is Lockholm's own, and has at least the keys of any change to a bucket.
+  if (action === 's3:RekeyObjects') return referenceKeys('s3:PutEncryptionConfiguration');
   assert.ok(await iamActionExists(service, name), `AWS has no action ${action}`);
   const { conditionKeys, resourceTypes } = await iamActionDetails(service, name);
   const types = await Promise.all(resourceTypes.map((type) => iamResourceTypeDetails(service, type.name)));

@@ -338,8 +338,8 @@ const headerVariants: Readonly<Record<string, readonly Headers[]>> = {
   PutObjectAcl: acls({ 'x-amz-storage-class': 'STANDARD' }),
   UploadPartCopy: [COPY],
 };
-/** These share their action with another operation, are refused before they are authorised, or are not AWS's. */
-const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite|RekeyObjects)/;
+/** These share their action with another operation, or are refused before they are authorised. */
+const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite)/;
 
 function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: boolean): string {
   if (marker?.[0] === 'tags/') return '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Asample?tagKeys=env';

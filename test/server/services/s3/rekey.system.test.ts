@@ -1,4 +1,4 @@
-/** A rekey across kills and a rotation of the seal. Under `npm run test:nodes`, its pages alternate between nodes. */
+/** A rekey across kills and a rotation of the seal. On nodes, its pages alternate between them. */
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -29,8 +29,8 @@ interface Page {
 }
 
 /**
- * Lockholm's own operation, which S3 does not have (docs/internals/decisions/rekey.md). It gives one page of a
- * bucket's versions and uploads new keys, and returns the marker of the next page.
+ * Lockholm's own operation, which S3 does not have (docs/internals/decisions/rekey.md). It gives one page of
+ * a bucket's versions and uploads new keys, and returns the marker of the next page.
  */
 export const rekeyObjects = operation<Input>('RekeyObjects', {
   method: 'POST',

@@ -113,7 +113,7 @@ export class NewContent implements Disposable {
     }
   }
 
-  /** Encrypts every part of an object again, and writes their new list. `old` is the old list's generation. */
+  /** Encrypts an object's parts again, and writes their new list. `old` is the old list's generation. */
   async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<WrittenPartList> {
     const { bucket, s3 } = this.#rekey;
     const parts = await Array.fromAsync(list.parts, async (part) => {

@@ -28,7 +28,7 @@ export function toObstacle(error: unknown): Obstacle {
   throw error;
 }
 
-/** What one page did with a version or an upload. A `changed` one was written meanwhile, and that write won. */
+/** What a page did with a version or an upload. `changed` means that a client's concurrent write won. */
 export type Outcome = 'rekeyed' | 'unchanged' | 'changed' | Obstacle;
 
 export interface Result {

@@ -2,10 +2,10 @@
  * Decides whether a version needs new keys, and whether the caller may give it them
  * (docs/internals/decisions/rekey.md).
  *
- * Whoever controls a key can destroy the data under it. Moving a version to another key is therefore
+ * The owner of a key can destroy the data under it. Moving a version to another key is therefore
  * authorised like a copy followed by the permanent deletion of the original. New material that KMS generated
- * for the same key changes nobody's control, and needs only the action of the rekey itself. Imported material
- * can be deleted at once, and its owner may have the only copy, so it counts as another key.
+ * for the same key leaves that owner as it is, and needs only the action of the rekey itself. Imported
+ * material can be deleted at once, so it counts as another key.
  */
 
 import type { CurrentMaterial } from '../../../../platform/service/data-keys.ts';

@@ -1,10 +1,10 @@
 /**
- * Gives uploads in progress new keys, so that their clients can go on and complete them.
+ * Gives uploads in progress new keys, so that their clients can still complete them.
  *
  * All parts of an upload share its object key, so they must switch in one commit. Parts that arrive while the
  * others are encrypted again make that commit conflict. They are then encrypted too, and the commit is
- * retried. A part that is still being received at the commit has the old key, and `putPart` refuses it with an
- * error after which clients send it again.
+ * retried. A part that is still being received at the commit has the old key, and `putPart` refuses it with
+ * an error after which clients send it again.
  */
 
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
@@ -158,7 +158,7 @@ const listParts = (upload: StoredUpload, { s3 }: Rekey): Promise<readonly Stored
 const generationsOf = (parts: readonly StoredPart[]): readonly string[] =>
   parts.map(({ value }) => value.generation);
 
-/** A new part does not change the upload's row, so the commit requires that the gaps between parts are empty. */
+/** A new part does not change the upload's row, so the gaps between the parts must stay empty. */
 function expectNoOtherParts(upload: StoredUpload, parts: readonly StoredPart[]): readonly RowsChange[] {
   const numbers = [0, ...parts.map(numberOf), PARTS_MAX + 1];
   return numbers.flatMap((number, index) => {
