@@ -14,6 +14,7 @@ import { kms } from './groups/kms.ts';
 import { log } from './groups/log.ts';
 import { pkcs11, signing } from './groups/pkcs11.ts';
 import { policy } from './groups/policy.ts';
+import { rekey } from './groups/rekey.ts';
 import { s3 } from './groups/s3.ts';
 import { slowCalls } from './groups/slow-calls.ts';
 import { volumes } from './groups/volumes.ts';
@@ -36,6 +37,7 @@ const groups: readonly Group[] = [
   pkcs11,
   signing,
   s3,
+  rekey,
   volumes,
   policy,
   custody,

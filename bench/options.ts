@@ -14,6 +14,7 @@ export const operationNames = [
   'UploadPart',
   'CopyObject',
   'ListObjectVersions',
+  'RekeyObjects',
   'RandomRead',
   'RandomWrite',
   'SequentialRead',
@@ -76,6 +77,7 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO (with and
              without SSE-S3) if the programs weed and minio are on the PATH (conda-forge: seaweedfs, minio-server)
+  rekey      moving 100,000 versions of 4 KiB, or 512 of 1 MiB, to another key, beside CopyObject; the aim is 0.8
   volumes    fio over NBD with TLS and durable writes, beside nbdkit with its LUKS filter (Debian packages fio, nbdkit and
              qemu-utils); the aims are its speed, and 300 MiB of memory with 50 volumes
   policy     decisions by policies of different sizes, in the benchmark's own process

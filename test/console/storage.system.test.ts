@@ -162,6 +162,21 @@ test('editing the default encryption keeps the settings that the form does not s
   await assert.rejects(encryptionOf('shared'), /NoSuchBucket/);
 });
 
+test('a bucket is re-encrypted from its page, and the shown command does the same', async (t) => {
+  await request('s3', '/moving', { method: 'PUT' });
+  await put('/moving/first');
+  const page = await open(t, '/buckets/moving');
+  const dialog = await openDialog(page, 'Re-encrypt');
+  await choose(page, 'KMS key', 'payroll');
+  await checkPage(page, 'bucket-rekey');
+  const command = await commandIn(dialog);
+  await submit(dialog, 'Re-encrypt');
+  await sees(page, 'Versions re-encrypted: 1.');
+  assert.ok((await encryptionOf('moving')).includes(payroll));
+  await put('/moving/second', { 'x-amz-server-side-encryption': 'AES256' });
+  assert.match(await run(command), /re-encrypted: 1\. Already under the newest material: 1\./);
+});
+
 test('the form never changes a bucket that exists, and says so if a new one lacks its key', async (t) => {
   await request('s3', '/existing', { method: 'PUT' });
   const before = await encryptionOf('existing');

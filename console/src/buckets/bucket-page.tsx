@@ -22,6 +22,7 @@ import {
   usesKms,
 } from './encryption.tsx';
 import { Objects } from './objects.tsx';
+import { RekeyButton } from './rekey.tsx';
 
 const SCOPE = 'It applies to new objects whose upload names no other key. Existing objects keep their keys.';
 
@@ -45,6 +46,7 @@ export function BucketPage() {
             >
               Only an empty bucket can be deleted. Any account can then take its name.
             </DeleteButton>
+            <RekeyButton name={bucket} needsKey={false} />
             <CustodyButton subject={`s3://${bucket}`} />
           </Actions>
         )

@@ -8,6 +8,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
+import { RekeyStep } from '../buckets/rekey.tsx';
 import { PathDiagram, Steps } from './diagram.tsx';
 import { Sentences, type Tone } from './verdict.tsx';
 
@@ -134,6 +135,7 @@ export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
             copyErrorText="The browser refused to copy"
           />
         )}
+        <RekeyStep command={command} />
       </li>
     ))}
   </ol>

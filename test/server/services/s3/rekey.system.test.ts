@@ -7,8 +7,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { registerRekey } from '../../../../src/cli/rekey.ts';
 import { anyCaller, element, succeeded } from '../../../support/any-service.ts';
+import { waitFor } from '../../../support/cloudhsm.ts';
 import { inThisProcess, lockholm } from '../../../support/command-line.ts';
-import { needsOneServer } from '../../../support/one-server.ts';
+import { NODES_DATABASE, needsOneServer } from '../../../support/one-server.ts';
 import { startServer } from '../../../support/server.ts';
 import { type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -92,6 +93,28 @@ test('kills during a rekey lose no version, and the next run finishes it', async
   for (const KeyId of earlier) await kms('DisableKey', { KeyId });
   await expectIntact(written);
   assert.equal(succeeded(await s3Caller(server)('GET', '/killed?versions')), listing);
+});
+
+const ON_NODES = { skip: NODES_DATABASE === undefined && 'one server has no failover' };
+
+test('the command outlasts the loss of a node', ON_NODES, async () => {
+  const s3 = s3Caller(server);
+  succeeded(await s3('PUT', '/failover'));
+  const objects = Array.from({ length: 450 }, (_, i) => put(s3, `/failover/${i}`, 500));
+  const written: Written = new Map(await Promise.all(objects));
+  const key = await newKey();
+  const running = rekey('failover', '--key', key);
+  await waitFor('the first page', async () => (await s3('HEAD', '/failover/0')).headers[SSE] === 'aws:kms');
+  process.kill(server.pid, 'SIGKILL');
+  const { code, stdout, stderr } = await running;
+  assert.equal(code, 0, stdout + stderr);
+  await server.kill();
+  server = await startServer({ data });
+  await expectIntact(written);
+  assert.match(
+    (await rekey('failover', '--key', key)).stdout,
+    /: 0\. Already under the newest material: 450\./,
+  );
 });
 
 test(

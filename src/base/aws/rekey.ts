@@ -1,0 +1,142 @@
+/**
+ * The client's side of RekeyObjects (docs/internals/decisions/rekey.md), for the command and the console. The
+ * server does the work, a page for each call. The versions' own key material records the progress, so a
+ * second run resumes the first.
+ */
+
+/** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
+const MAX_PASSES = 4;
+/** How many versions are named for each reason, in text and in JSON. */
+const SHOWN = 10;
+const KEPT = 1000;
+
+/** Returns the text of an XML element's child. */
+type TextOf = (child: string) => string | undefined;
+
+/** Calls RekeyObjects, and returns readers of the response's root and of each of its elements `Left`. */
+export type RequestPage = (
+  marker: string | undefined,
+) => Promise<{ readonly text: TextOf; readonly left: readonly TextOf[] }>;
+
+export interface RekeyResult {
+  readonly Rekeyed: number;
+  readonly Unchanged: number;
+  /** The ARN of the key that became the bucket's default. */
+  readonly DefaultKey: string | undefined;
+  readonly Left: readonly Left[];
+  /** False if even the last pass found versions that clients had written under other material. */
+  readonly IsSettled: boolean;
+}
+
+interface LeftVersion {
+  readonly Key: string;
+  readonly VersionId: string | undefined;
+  readonly UploadId: string | undefined;
+  /** When it can move, in ISO 8601. */
+  readonly Until: string | undefined;
+}
+
+/** The versions that were left behind for one reason. */
+interface Left {
+  readonly Reason: string;
+  Count: number;
+  /** When the last of them can move. */
+  Until?: string;
+  readonly Versions: LeftVersion[];
+}
+
+/** What one pass over the bucket found. Uploads in progress count as versions. */
+interface Pass {
+  rekeyed: number;
+  unchanged: number;
+  /** The versions that a client wrote while they were re-encrypted. */
+  changed: number;
+  defaultKey: string | undefined;
+  readonly left: Map<string, Left>;
+}
+
+/** Returns the bucket and the query for `[s3://]BUCKET`, `BUCKET/FOLDER/` or `BUCKET/OBJECT`. */
+export function rekeyRequest(name: string, keyId: string | undefined) {
+  const [bucket = '', ...path] = name.replace(/^s3:\/\//, '').split('/');
+  const prefix = path.join('/');
+  const exact = prefix === '' || prefix.endsWith('/') ? undefined : '';
+  return { bucket, query: { rekey: '', 'key-id': keyId, prefix, exact } };
+}
+
+export const isComplete = ({ Left, IsSettled }: RekeyResult): boolean => IsSettled && Left.length === 0;
+
+/** Returns what a user is shown at the end. */
+export const rekeyLines = ({
+  Rekeyed,
+  Unchanged,
+  DefaultKey,
+  Left,
+  IsSettled,
+}: RekeyResult): readonly string[] => [
+  `Versions re-encrypted: ${Rekeyed}. Already under the newest material: ${Unchanged}.`,
+  ...(DefaultKey === undefined ? [] : [`The bucket’s default key is now ${DefaultKey}.`]),
+  ...Left.flatMap(leftLines),
+  ...(IsSettled
+    ? []
+    : ['Clients keep writing under another key. Change the key that they ask for, and run this again.']),
+];
+
+/** Runs a whole rekey. `show` gets a line of progress after each page. */
+export async function runRekey(requestPage: RequestPage, show: (text: string) => void): Promise<RekeyResult> {
+  let Rekeyed = 0;
+  let DefaultKey: string | undefined;
+  for (let number = 1; ; number++) {
+    const step = number === 1 ? '' : 'Checking again: ';
+    const pass = await runPass(requestPage, ({ rekeyed, unchanged }) =>
+      show(`${step}${Rekeyed + rekeyed} re-encrypted, ${unchanged} already done`),
+    );
+    const Unchanged = Math.max(0, pass.unchanged - Rekeyed);
+    Rekeyed += pass.rekeyed;
+    DefaultKey ??= pass.defaultKey;
+    const IsSettled = pass.rekeyed + pass.changed === 0;
+    if (IsSettled || number === MAX_PASSES)
+      return { Rekeyed, Unchanged, DefaultKey, Left: [...pass.left.values()], IsSettled };
+  }
+}
+
+async function runPass(requestPage: RequestPage, onPage: (pass: Pass) => void): Promise<Pass> {
+  const pass: Pass = { rekeyed: 0, unchanged: 0, changed: 0, defaultKey: undefined, left: new Map() };
+  let marker: string | undefined;
+  do {
+    const { text, left } = await requestPage(marker);
+    pass.rekeyed += Number(text('Rekeyed'));
+    pass.unchanged += Number(text('Unchanged'));
+    pass.changed += Number(text('Changed'));
+    pass.defaultKey ??= text('DefaultKey');
+    for (const version of left) addLeft(pass.left, version);
+    onPage(pass);
+    marker = text('NextMarker');
+  } while (marker !== undefined);
+  return pass;
+}
+
+function addLeft(groups: Map<string, Left>, text: TextOf): void {
+  const [Reason = '', Until] = [text('Reason'), text('Until')];
+  const group = groups.get(Reason) ?? { Reason, Count: 0, Versions: [] };
+  groups.set(Reason, group);
+  group.Count += 1;
+  if (Until !== undefined && Until > (group.Until ?? '')) group.Until = Until;
+  const Key = decodeURIComponent(text('Key') ?? '');
+  if (group.Count <= KEPT)
+    group.Versions.push({ Key, VersionId: text('VersionId'), UploadId: text('UploadId'), Until });
+}
+
+function leftLines({ Reason, Count, Until, Versions }: Left): readonly string[] {
+  const more = `  and ${Count - SHOWN} more${Until === undefined ? '' : `, the last until ${Until}`}`;
+  return [
+    `Not re-encrypted: ${Count}. ${Reason}`,
+    ...Versions.slice(0, SHOWN).map(versionLine),
+    ...(Count > SHOWN ? [more] : []),
+  ];
+}
+
+function versionLine({ Key, VersionId = 'null', UploadId, Until }: LeftVersion): string {
+  const version = VersionId === 'null' ? '' : `, version ${VersionId}`;
+  const upload = UploadId === undefined ? '' : `, upload ${UploadId}`;
+  return `  ${Key}${version}${upload}${Until === undefined ? '' : `, until ${Until}`}`;
+}
