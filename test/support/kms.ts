@@ -38,6 +38,7 @@ import type { Kms } from '../../src/server/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/server/services/kms/start.ts';
 import { openJournal } from './journal.ts';
 import './check-bounds.ts';
+import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
 import { startEngines } from './engines.ts';
 import { NODES_DATABASE } from './one-server.ts';
 
@@ -63,6 +64,7 @@ export interface CallOptions {
 export interface TestKms {
   readonly kms: Kms;
   readonly stores: StoreParts;
+  readonly engine: Engine;
   readonly rows: Rows;
   readonly folder: string;
   readonly clock: { time: number; now(): number };
@@ -180,6 +182,7 @@ export async function startKms({
   return {
     kms,
     stores: keyStores.stores,
+    engine,
     rows,
     guard,
     folder,

@@ -35,7 +35,7 @@ after(async () => {
   await kms.stop();
 });
 
-const { engine } = kms.stores;
+const { engine } = kms;
 const roots = new S3Roots({
   rows,
   engine,
