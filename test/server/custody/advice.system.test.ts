@@ -223,7 +223,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
 test('a rewrapped object stays in doubt for the holders of its earlier key', async () => {
   await run('lockholm key-store connect NEW_STORE');
   const rewrapped = { Bucket: 'moved', Key: 'rewrapped' };
-  await s3.putObject({ ...rewrapped, Body: 'text' });
+  await s3.putObject({ ...rewrapped, Body: 'text', ServerSideEncryption: 'AES256' });
   const KMSKeyArn = (await kms.describeKey({ KeyId: 'alias/NEW_KEY' })).KeyMetadata?.Arn;
   await s3.updateObjectEncryption({ ...rewrapped, ObjectEncryption: { SSEKMS: { KMSKeyArn } } });
   await run('lockholm key-store disconnect NEW_STORE');
