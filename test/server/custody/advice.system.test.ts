@@ -210,10 +210,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
     lockholm admin storage erase`);
   assert.equal((await ask('operator', 's3://moved')).Level, 'for-ever');
   assert.equal(await readFromBackup('earlier'), 'text');
-  assert.equal(
-    await follow('operator', 's3://moved', /^Delete.*backup delete \S+ --yes$/s),
-    'for-ever, then for-now',
-  );
+  assert.equal(await follow('operator', 's3://moved', /backup delete \S+ --yes$/s), 'for-ever, then for-now');
   await run('lockholm key-store disconnect NEW_STORE');
   assert.equal((await ask('operator', 's3://moved')).Answer, 'Only through you');
   await assert.rejects(s3.getObject(object), { name: /^KMS/ });

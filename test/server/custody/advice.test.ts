@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';
@@ -54,6 +55,23 @@ test('if imported material was deleted, the advice is not to move to a key that 
     for (const { caveats } of [provider, strangers])
       assert.deepEqual(caveats, ['This assumes that only you have the original of the imported key.']);
   }
+});
+
+test('the answer gives the date on which the repository loses deleted material, unless it is not pruned', async () => {
+  const { KeyId } = await emptyKey();
+  await importInto(KeyId, randomBytes(32));
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  const deleted = kms.clock.time;
+  const backups = [backupAt(deleted, { kind: 'repository', days: 7, completed: undefined })];
+  const askAfter = (days: number) =>
+    reporterOf(kms, { backups, sources: { now: () => deleted + days * DAY_MS } }).ask('operator', KeyId);
+  const [first, later, overdue] = await Array.fromAsync([0, 5, 10], askAfter);
+  const date = /^Wait until ([\d-]+),/.exec(first?.next ?? '')?.[1] ?? assert.fail(first?.next);
+  const days = (Date.parse(date) - deleted) / DAY_MS;
+  assert.ok(days > 8 && days < 9.1, date);
+  assert.deepEqual([first?.after?.level, later?.next], ['only-through', first?.next]);
+  assert.match(String(overdue?.steps), /^Backup .* beyond its retention/);
+  assert.doesNotMatch(JSON.stringify([first, later, overdue]), /prune --now/);
 });
 
 test('an object with an unknown history is in doubt for a thief of a backup', async () => {

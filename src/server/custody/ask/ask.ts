@@ -5,7 +5,8 @@ import { type Actor, governmentUnder, UNDECLARED_LAW } from '../../../custody/ac
 import { toIsoTime } from '../../../custody/basis.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
 import { TENANT } from '../../../custody/facts.ts';
-import { answerParagraphs, isSafe } from '../../../custody/levels.ts';
+import { answerParagraphs, isSafe, isYes } from '../../../custody/levels.ts';
+import { VOLUME_HOST } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { AccessPeriod } from '../collect/exposures.ts';
 import type { Rating } from '../model/report.ts';
@@ -64,6 +65,9 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
   const isYou = (party: string) => judged.parties.kind(party) === TENANT;
   if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
     return 'Your own law is not declared, so every law counts. Declare it with lockholm custody declare --law COUNTRY.';
+  const isServed = judged.world.each('mem').some(({ process }) => process === VOLUME_HOST);
+  if (isServed && isYes(level))
+    return 'Only encryption in the guest would improve this. Reports cannot see it.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }

@@ -14,14 +14,7 @@
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
-import {
-  COMMAND,
-  credentialName,
-  FRONT,
-  REPLACED_DATA,
-  SECRETS_FOLDER,
-  SESSION_KEY,
-} from '../../../custody/names.ts';
+import { COMMAND, credentialName, FRONT, SECRETS_FOLDER, SESSION_KEY } from '../../../custody/names.ts';
 import { isOnYourMachine } from '../../../custody/set-up-words.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
@@ -34,6 +27,7 @@ import { type Audience, describeWay, hsmPlace } from '../suppose/way-words.ts';
 import { type Way, wayNamed, ways } from '../suppose/ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
 import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
+import { backupSteps } from './backup-steps.ts';
 import { closeSeal } from './seal-remedy.ts';
 
 export interface Remedy {
@@ -190,10 +184,24 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
   ];
 }
 
-/** Removes the copies of objects under their earlier keys, and those of deleted key material. */
+/**
+ * Removes the copies of objects under their earlier keys, those of the deleted sources of a volume or
+ * snapshot, and those of deleted key material.
+ */
 function removeCopies({ found, collected }: Situation): readonly Remedy[] {
+  const { earlier = [] } = found;
   const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
-  if (deleted.length === 0 && !found.earlier?.length) return [];
+  const deletions = deleted.map((id) => {
+    const material = found.keys.flatMap(({ materials }) => materials).find((each) => each.id === id);
+    return material?.storagePeriods.at(-1)?.end?.time;
+  });
+  // For each thing, the last time at which a backup could copy it, or undefined if it still can.
+  const times = [...deletions, ...earlier.map(({ lastStored }) => lastStored), ...collected.deletedSources];
+  if (times.length === 0) return [];
+  const known = times.filter((time) => time !== undefined);
+  const inBackups = backupSteps(collected, known.length < times.length ? undefined : Math.max(...known));
+  const isOnServer = earlier.some(({ lastStored }) => lastStored === undefined);
+  const date = isOnServer ? undefined : inBackups.onlyWaitUntil;
   const keys = found.keys.filter(({ materials }) => materials.every(({ id }) => deleted.includes(id)));
   const isRestored = (fact: Fact) =>
     fact.fact === 'accepts' &&
@@ -201,11 +209,12 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
     keys.some(({ nameInFacts }) => nameInFacts === fact.key);
   return [
     {
-      what: 'remove the earlier copies',
-      steps: [...(found.earlier?.length ? ERASE_OBJECTS : []), ...replaceBackups(collected)],
+      what: date ? `wait until ${date}, when the last old backup has expired` : 'remove the earlier copies',
+      steps: [...(isOnServer ? ERASE_OBJECTS : []), ...inBackups.steps],
       changeSubject: (subject) => ({
         ...subject,
         earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
+        disk: subject.disk && { ...subject.disk, supposed: 'expired' },
       }),
       changeFacts: without(
         (fact) => isRestored(fact) || (fact.fact === 'stored' && deleted.includes(fact.secret)),
@@ -218,42 +227,6 @@ const ERASE_OBJECTS = [
   'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
   'lockholm admin storage erase',
 ];
-
-const ERASE_BUCKET = [
-  'lockholm seal rotate',
-  'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
-];
-
-const OUTLAST_HISTORY = [
-  'lockholm custody declare --database-days DAYS',
-  'Wait for that many days, after which the database and its backups must keep no deleted row.',
-];
-
-/** A new backup comes first, so that the data is never without one. */
-function replaceBackups({ backups: groups }: Collected): readonly string[] {
-  const all = groups.flatMap((group) => group.backups);
-  const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
-  const history = [
-    ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
-    ...(all.some(({ id }) => id === REPLACED_DATA)
-      ? ['Erase the folder "replaced" in the data folder.']
-      : []),
-  ];
-  const loneSnapshots = backups.filter(({ kind }) => kind !== 'repository');
-  if (backups.length === 0) return history;
-  return [
-    ...history,
-    loneSnapshots.length < backups.length
-      ? 'lockholm backup prune --now'
-      : 'lockholm backup create NEW_FOLDER',
-    ...loneSnapshots.flatMap(({ id, where }) =>
-      where === 'moved'
-        ? [`Destroy every copy of backup ${id}.`, sh`lockholm backup delete ${id} --gone`]
-        : sh`lockholm backup delete ${id} --yes`,
-    ),
-    ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
-  ];
-}
 
 function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   const held = factsOfKind(facts, 'sole').map(({ material }) => material);
@@ -270,7 +243,10 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   ];
 }
 
-/** Replaces the subject's keys with one new key. The bucket, the parties and their history are unchanged. */
+/**
+ * Replaces the subject's keys with one new key. The bucket, the parties and their history are unchanged. A
+ * volume is judged as attached, because it is of no use otherwise.
+ */
 const underNewKey =
   (at: string, way: Way) =>
   (found: FoundSubject): FoundSubject => {
@@ -281,27 +257,40 @@ const underNewKey =
       materials: [way.material(found.account, Date.parse(at))],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
-    const disk = found.disk && { ...found.disk, supposed: 'replaced' as const };
+    const willBeAttached = found.disk?.kind === 'volume';
+    const disk = found.disk && { ...found.disk, supposed: 'replaced' as const, willBeAttached };
     const supposed = found.supposed?.isOnOwnServer ? { isOnOwnServer: true } : way.supposed;
     return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
   };
 
+const DELETE_DISKS = 'Delete the earlier volumes and snapshots.';
+
 const moveData = ({ found: { kind, name, disk }, collected }: Situation): readonly string[] =>
   disk
     ? [
-        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy. Attach them only while they are needed.',
-        'Delete the earlier volumes and snapshots.',
-        ...replaceBackups(collected),
+        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy.',
+        DELETE_DISKS,
+        ...backupSteps(collected).steps,
       ]
     : [
         kind === 'bucket' || kind === 'object'
           ? sh`lockholm key rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
           : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
         ...ERASE_OBJECTS,
-        ...replaceBackups(collected),
+        ...backupSteps(collected).steps,
       ];
 
 const MOVE_TO_OWN_SERVER = 'Copy the data to that server, and delete it here.';
+
+const ENCRYPT_IN_GUEST =
+  'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on a machine of yours. Reports cannot see that, and keep this answer.';
+
+const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly string[] => [
+  MOVE_TO_OWN_SERVER,
+  ...(disk?.kind === 'volume' ? [ENCRYPT_IN_GUEST] : []),
+  ...(disk ? [DELETE_DISKS] : ERASE_OBJECTS),
+  ...backupSteps(collected).steps,
+];
 
 /** Each way has two phrases: one for moving existing data, and one for choosing the way for new data. */
 const movesFor = (audience: Audience) => ({
@@ -323,12 +312,11 @@ const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 /** Returns the remedy that encrypts the data again in another way. */
 export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remedy {
   const isNew = wayNamed(situation.found.name) !== undefined;
-  const copying =
-    id === 'own-server'
-      ? [MOVE_TO_OWN_SERVER, ...ERASE_OBJECTS, ...replaceBackups(situation.collected)]
-      : moveData(situation);
+  const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
+  const what = movesFor(situation.audience)[id][isNew ? 1 : 0];
+  const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
   return {
-    what: movesFor(situation.audience)[id][isNew ? 1 : 0],
+    what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
     steps: [...describeWay(id, situation.audience).steps, ...(isNew ? [] : copying)],
     changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
   };

@@ -64,6 +64,8 @@ import { stolenPlaceFacts } from './thief.ts';
 export interface Collected {
   readonly facts: Facts;
   readonly relatives: readonly Disk[];
+  /** See `Question`. */
+  readonly deletedSources: readonly (number | undefined)[];
   /** Paragraphs about presigned reads, and about reads that contradict the paths. */
   readonly readNotes: readonly string[];
   /** Paragraphs about the XKS proxies that expose the key. */
@@ -254,6 +256,7 @@ export class Collector {
     return {
       facts: { at: toIsoTime(now), facts: distinctFacts(all) },
       relatives: question.relatives ?? [],
+      deletedSources: question.deletedSources ?? [],
       contentNotes: contentProviderNotes(this.#common.contentProviders, this.#sources.viewer !== undefined),
       readNotes: await callers.readNotes(related),
       proxyNotes: await this.#common.proxies.notes(this.#sources, question),

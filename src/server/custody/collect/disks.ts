@@ -116,14 +116,24 @@ export class Disks {
     if (disk === undefined) return question;
     const relatives = this.relativesOf(disk);
     const copies: Provenance[] = [...relatives];
-    // A copy that is in progress keeps the blocks of its source.
-    for (const earlier of disk.supposed === 'replaced' ? [] : disk.earlier)
-      if (disk.isPending || (await this.remains(earlier.pool, backups))) copies.push(earlier);
+    const deletedSources: (number | undefined)[] = [];
+    for (const earlier of disk.supposed === 'replaced' ? [] : disk.earlier) {
+      // A copy that is in progress keeps the blocks of its source.
+      if (disk.isPending || this.#isOnServer(earlier.pool)) copies.push(earlier);
+      else if (disk.supposed !== 'expired' && (await this.remains(earlier.pool, backups))) {
+        copies.push(earlier);
+        deletedSources.push(
+          (await this.#rows.get(backedUpPoolTable, earlier.pool))?.value.until ?? undefined,
+        );
+      }
+    }
     const distinct = new Map(
       copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
     );
     const found = await Array.fromAsync(distinct.values(), (each) => protectionOf(this.#rows, disk, each));
-    const isOpen = relatives.some(hasOpenKey);
+    // A new key does not change what the volume host sees of an attached volume.
+    const isAttached = disk.willBeAttached || disk.attachment !== undefined;
+    const isOpen = relatives.some(hasOpenKey) || (disk.supposed === 'replaced' && isAttached);
     const keys = [
       ...found.flatMap(({ history }) => history ?? []),
       ...(isOpen ? [volumeKeyHistory(VOLUME_KEY, disk)] : []),
@@ -137,6 +147,7 @@ export class Disks {
     return {
       ...question,
       relatives,
+      deletedSources,
       keys: [...new Map(keys.map((key) => [key.nameInFacts, key])).values()],
       materials: [...new Set(materials)],
     };
@@ -155,12 +166,16 @@ export class Disks {
 
   /** Whether the data folder or a backup may have blocks of the pool. */
   async remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
-    if (pool === UNKNOWN_POOL || this.#byPool.has(pool)) return true;
+    if (this.#isOnServer(pool)) return true;
     const { until = -1 } = (await this.#rows.get(backedUpPoolTable, pool))?.value ?? {};
     return (
       until === null ||
       backups.some((backup) => backupExists(backup) && (backup.created <= until || backup.kind === 'unknown'))
     );
+  }
+
+  #isOnServer(pool: string): boolean {
+    return pool === UNKNOWN_POOL || this.#byPool.has(pool);
   }
 }
 

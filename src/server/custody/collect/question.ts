@@ -33,6 +33,11 @@ export interface Question {
    * The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key.
    */
   readonly relatives?: readonly Disk[];
+  /**
+   * The collector adds an item for each source of `disk` that only backups have: the last time at which one
+   * received its blocks, or undefined if that is not recorded yet.
+   */
+  readonly deletedSources?: readonly (number | undefined)[];
 }
 
 /** The caller that a question is about. It becomes a party, even if it has no access. */
@@ -46,8 +51,11 @@ export interface NamedCaller {
 export interface DiskSubject extends Disk {
   /**
    * The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies.
+   * `expired` means that no backup has its deleted sources any more.
    */
-  readonly supposed?: 'replaced';
+  readonly supposed?: 'replaced' | 'expired';
+  /** Whether to judge the replacement as attached, even if this disk is not. */
+  readonly willBeAttached?: boolean;
 }
 
 /** Times are milliseconds since the epoch. */

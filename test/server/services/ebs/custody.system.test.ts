@@ -18,12 +18,12 @@ const site = await startVolumeSite(['--admin-listen=127.0.0.1:0']);
 after(() => site[Symbol.asyncDispose]());
 const { ebs, ec2 } = site;
 const ask = (Who: string, Subject: string) =>
-  site.operator<Record<'Level' | 'Answer' | 'Because', string> & Record<'Steps' | 'Notes', string[]>>(
-    'AskCustody',
-    { Who, Subject },
-  );
+  site.operator<
+    Record<'Level' | 'Answer' | 'Because' | 'Next', string> & Record<'Steps' | 'Notes', string[]>
+  >('AskCustody', { Who, Subject });
 const level = async (who: string, subject: string) => (await ask(who, subject)).Level;
 const THIEF = 'thief-of-backup';
+const WAIT = /^Wait until \d{4}-\d\d-\d\d, when the last old backup has expired/;
 
 test('a thief of the backup reads an unencrypted volume, but needs the seal for an encrypted one', async () => {
   const Subject = await site.newVolume();
@@ -52,7 +52,9 @@ test('an encrypted copy counts as unencrypted until its source has left the serv
   );
   assert.equal(await level(THIEF, copy), 'for-ever');
   await ec2('DeleteSnapshot', { SnapshotId });
-  assert.equal(await level(THIEF, copy), 'for-ever');
+  const { Level, Next } = await ask(THIEF, copy);
+  assert.equal(Level, 'for-ever');
+  assert.match(Next, WAIT);
   await site.operator('PruneBackup');
   assert.equal(await level(THIEF, copy), 'only-through');
 });
@@ -119,7 +121,7 @@ test('a deleted copy of a snapshot counts while a backup has it', async () => {
   assert.equal(await level(OTHER, source), 'no');
 });
 
-test('the advice to prune the backup ends what an earlier key of another account gives', async () => {
+test('what an earlier key of another account gives ends with the backup, whose date the answer has', async () => {
   const Principal = { AWS: ['000000000000', OTHER] };
   const Policy = policyOf({ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' });
   const theirs = JSON.parse(succeeded(await site.call('kms:CreateKey', { Policy }, site.other))).KeyMetadata
@@ -137,7 +139,27 @@ test('the advice to prune the backup ends what an earlier key of another account
     assert.equal(code, 0, stderr);
     levels.push(`${step}: ${await level(OTHER, 's3://moved')}`);
   }
-  assert.deepEqual(levels, ['lockholm admin storage erase: for-now', 'lockholm backup prune --now: no']);
+  assert.deepEqual(levels, ['lockholm admin storage erase: for-now']);
+  const { Next, Steps } = await ask(OTHER, 's3://moved');
+  assert.match(Next, WAIT);
+  assert.equal(Steps.length, 1);
+  await site.operator('PruneBackup');
+  assert.equal(await level(OTHER, 's3://moved'), 'no');
+});
+
+test('no key keeps the provider out of a volume, so the advice is the guest or another server', async () => {
+  const VolumeId = await site.newVolume({ Encrypted: true });
+  const detached = await ask('operator', VolumeId);
+  using _disk = await site.attach(VolumeId);
+  for (const { Level, Next, Steps } of [detached, await ask('operator', VolumeId)]) {
+    assert.equal(Level, 'for-ever');
+    assert.match(Next, /^Encrypt in the guest, or move the data to your own server/);
+    assert.match(Steps.join(), /LUKS.*Wait until/);
+    assert.doesNotMatch(Steps.join(), /copy-snapshot|key-store|prune|storage erase/);
+  }
+  assert.match((await ask('intruder', VolumeId)).Next, /^Only encryption in the guest/);
+  await ec2('DetachVolume', { VolumeId });
+  await site.settled(VolumeId);
 });
 
 test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {

@@ -1,0 +1,81 @@
+/**
+ * The steps after which no backup has data that the server no longer stores.
+ *
+ * A repository holds the restore points of all tenants, so one tenant's question never leads to pruning it
+ * early. The steps give the date on which its retention removes the data.
+ */
+
+import { DAY_MS } from '../../../base/clock.ts';
+import { quoteForShell } from '../../../base/text/printable.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { REPLACED_DATA } from '../../../custody/names.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { KnownBackup } from '../collect/sources.ts';
+
+export interface BackupSteps {
+  readonly steps: readonly string[];
+  /** The day, as YYYY-MM-DD in UTC, by whose start the data has expired. Set if waiting is the only step. */
+  readonly onlyWaitUntil: string | undefined;
+}
+
+/** The daily snapshot and the pruning may each begin a little late. */
+const DELAY_MS = 3_600_000;
+
+const ERASE_BUCKET = [
+  'lockholm seal rotate',
+  'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
+];
+
+const OUTLAST_HISTORY = [
+  'lockholm custody declare --database-days DAYS',
+  'Wait for that many days, after which the database and its backups must keep no deleted row.',
+];
+
+/**
+ * `lastStored` is the last time at which a backup could copy the data, in milliseconds since the epoch. It is
+ * undefined if the reader has yet to remove the data from the server.
+ */
+export function backupSteps({ backups: groups, facts }: Collected, lastStored?: number): BackupSteps {
+  const now = Date.parse(facts.at);
+  const all = groups.flatMap((group) => group.backups);
+  const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
+  const repositories = backups.filter(({ kind }) => kind === 'repository');
+  const holding = repositories.filter(({ created }) => created <= (lastStored ?? now));
+  const stalled = holding.filter((each) => !isPruned(each, now));
+  const expiries = holding.flatMap((each) => (isPruned(each, now) ? expiryOf(each, lastStored ?? now) : []));
+  const date = expiries.length > 0 ? dayAfter(Math.max(...expiries)) : undefined;
+  const loneSnapshots = backups.filter(({ kind }) => kind !== 'repository');
+  const steps = [
+    ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
+    ...(all.some(({ id }) => id === REPLACED_DATA)
+      ? ['Erase the folder "replaced" in the data folder.']
+      : []),
+    // A new backup comes first, so that the data is never without one.
+    ...(loneSnapshots.length > 0 && repositories.length === 0 ? ['lockholm backup create NEW_FOLDER'] : []),
+    ...loneSnapshots.flatMap(deletionSteps),
+    ...stalled.map(stalledStep),
+    ...(date === undefined ? [] : [waitingStep(date, lastStored !== undefined)]),
+    ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
+  ];
+  return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
+}
+
+/** A state stays until the next daily snapshot is older than the retention. */
+const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
+
+/** Whether the retention is at work. A date would be a false promise for any other repository. */
+const isPruned = (repository: KnownBackup, now: number): boolean =>
+  repository.days !== undefined && expiryOf(repository, repository.created) >= now;
+
+const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
+
+const waitingStep = (date: string, hasLeft: boolean): string =>
+  `Wait until ${date} (UTC). The last backup with the old ciphertext expires by then${hasLeft ? '' : ', if you finish the other steps now'}.`;
+
+const stalledStep = ({ id, created }: KnownBackup): string =>
+  `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again (see lockholm status), or delete it if it is no longer written.`;
+
+const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
+  where === 'moved'
+    ? [`Destroy every copy of backup ${id}.`, `lockholm backup delete ${quoteForShell(id)} --gone`]
+    : [`lockholm backup delete ${quoteForShell(id)} --yes`];
