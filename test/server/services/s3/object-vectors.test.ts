@@ -178,7 +178,7 @@ for (const vector of vectors.partLists) {
       assert.throws(() => openPartHead(objectKey, binding, base64(sealed)), { code: 'altered' });
     }
     await writeFile(folder.path('list'), hex(vector.file));
-    const listKey = new BucketKey(hex(vector.bucketKey)).partsKey(binding);
+    const listKey = new BucketKey(hex(vector.bucketKey)).partsKey(binding, 0);
     const size = Buffer.byteLength(vector.list);
     const list = parsePartList(await read(folder.path('list'), listKey, size, { binding }), binding);
     assert.equal(encodePartList(list).toString(), vector.list);
@@ -203,6 +203,16 @@ for (const vector of vectors.heads) {
     assert.throws(() => key.openHead({ ...bindingOf(vector), key: 'other' }, hex(vector.sealed)), {
       code: 'altered',
     });
+  });
+
+  test(`stored object vector: ${vector.name}, under a later bucket key`, () => {
+    const [binding, head, first] = [bindingOf(vector), JSON.parse(vector.json), Buffer.alloc(32)];
+    const key = new BucketKey(first, hex(vector.bucketKey));
+    const sealed = key.sealHead(binding, head);
+    assert.equal(sealed.toString('hex'), `4c484255434b45544b45593100000001${vector.sealed}`);
+    assert.deepEqual(key.openHead(binding, sealed), head);
+    assert.deepEqual(key.openHead(binding, new BucketKey(first).sealHead(binding, head)), head);
+    assert.throws(() => new BucketKey(first).openHead(binding, sealed), { code: 'altered' });
   });
 }
 

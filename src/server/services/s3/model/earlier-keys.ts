@@ -11,10 +11,14 @@ import type { EarlierKey, ObjectRow, StoredBucket } from './rows.ts';
 export const UNKNOWN_MATERIAL = 'unknown';
 const MAX_ENTRIES = 8;
 
-/** Returns `s3-root <account>`, `customer`, or `kms <key ARN> <material id>`. */
+/**
+ * Returns `kms <key ARN> <material id>`, `customer`, `s3-root <account>` for the account's first root, or
+ * `s3-root <account> <root id>`.
+ */
 export function materialOf(wrap: Wrap, account: string): string {
   if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
-  return wrap.by === 's3-root' ? `s3-root ${account}` : wrap.by;
+  if (wrap.by === 'customer') return wrap.by;
+  return wrap.root === undefined ? `s3-root ${account}` : `s3-root ${account} ${wrap.root}`;
 }
 
 /**
@@ -41,15 +45,15 @@ export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }:
   record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
 }
 
-/** Returns the list for content that comes from `row`. A `copy` leaves that row in place. */
+/** Returns the list for content that comes from `row`. A `copy` leaves that row in place, a `rekey` never. */
 export function inheritKeys(
-  how: 'copy' | 'overwrite' | 'rewrap',
-  row: ObjectRow,
+  how: 'copy' | 'overwrite' | 'rekey' | 'rewrap',
+  row: Pick<ObjectRow, 'earlier' | 'wrap'>,
   { id: bucket, value }: StoredBucket,
   time: number,
 ): readonly EarlierKey[] {
   const isRewrapped = how === 'rewrap';
-  const remains = how === 'copy' || value.versioning !== undefined;
+  const remains = how === 'copy' || (how !== 'rekey' && value.versioning !== undefined);
   return mergeKeys([
     ...row.earlier.map((key) => (isRewrapped ? key : { ...key, isRewrapped })),
     { material: materialOf(row.wrap, value.account), bucket, time, remains, isRewrapped },

@@ -4,6 +4,7 @@
 
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
@@ -78,6 +79,16 @@ export async function requireUpload(
   return found;
 }
 
+/**
+ * Throws a conflict if a rekey has replaced the upload's key since its row was read. Call it after reading
+ * parts, whose heads that key opens.
+ */
+export async function checkSameKey(upload: StoredUpload, rows: Rows): Promise<void> {
+  const present = await rows.get(uploadTable, upload.id);
+  if (present !== undefined && present.mac !== upload.mac)
+    throw new StoreError('conflict', 'the upload has a new key');
+}
+
 /** Decrypts the object metadata that was given to CreateMultipartUpload. */
 export async function uploadHead(
   bucket: StoredBucket,
@@ -141,7 +152,10 @@ export async function ownHeadKey(
   upload: StoredUpload,
   s3: S3,
 ): Promise<ObjectKey> {
-  return (await bucketKeyOf(bucket, s3)).partsKey(bindingOf(bucket.id, key, idOf(upload)));
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  // All parts use the bucket key with which the upload began.
+  const number = bucketKey.numberOf(Buffer.from(upload.value.head, 'base64'));
+  return bucketKey.partsKey(bindingOf(bucket.id, key, idOf(upload)), number);
 }
 
 async function openUploadFor(
