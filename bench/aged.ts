@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { callOperator } from '../src/cli/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
-import { startProcess, type TestServer } from '../test/support/server.ts';
+import { allowLoneSnapshots, startProcess, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { peakMib } from './cpu.ts';
 import { addPastCalls } from './filler.ts';
@@ -23,6 +23,8 @@ import { measureTurn, spanOf } from './measure.ts';
 import { benchPath } from './paths.ts';
 import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './requests.ts';
 import { median } from './results.ts';
+
+allowLoneSnapshots();
 
 const { values } = parseArgs({
   options: {

@@ -29,7 +29,8 @@ async function awaitSandbox(data: string): Promise<void> {
   const requireCovered = async () => {
     const { Sandbox } = await callOperator(data, 'GetStatus', {});
     const refused = Sandbox?.Refused.find(({ Setting }) => Setting === 'lone-snapshots');
-    if (refused) throw new Failure(`The sandbox refuses ${refused.Path}, which the setting lone-snapshots names.`);
+    if (refused)
+      throw new Failure(`The sandbox refuses ${refused.Path}, which the setting lone-snapshots names.`);
   };
   await retry(requireCovered, { isTransient: () => performance.now() < deadline, pauseMs: 200 });
 }

@@ -339,7 +339,9 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   // One start freezes while it has the rotation's lock. The next names it, and continues once it is killed.
   const FROZEN_MARK = join(folder, 'frozen');
   const NODE_OPTIONS = `--import ${import.meta.resolve('./freeze-with-lock.ts')}`;
-  const hanging = cluster.add({ args: ['--seal', rotating], env: { NODE_OPTIONS, FROZEN_MARK } });
+  // The sandbox would refuse the mark.
+  const env = { NODE_OPTIONS, FROZEN_MARK, LOCKHOLM_SANDBOX: 'off' };
+  const hanging = cluster.add({ args: ['--seal', rotating], env });
   await until(() => existsSync(FROZEN_MARK) && readFileSync(FROZEN_MARK).length > 0);
   const pid = Number(readFileSync(FROZEN_MARK, 'utf8'));
   const probes = await freeAddress();

@@ -53,8 +53,12 @@ export interface ServerOptions {
 
 /** Servers that run side by side would compete for the console's default port. */
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
-/** An earlier release refuses this setting. */
-const SNAPSHOTS_ANYWHERE = { LOCKHOLM_LONE_SNAPSHOTS: '/' };
+let loneSnapshots = {};
+
+/** Lets this file's servers write lone snapshots anywhere. Their sandboxes then hide no file. */
+export function allowLoneSnapshots(): void {
+  loneSnapshots = { LOCKHOLM_LONE_SNAPSHOTS: '/' };
+}
 
 /** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
 const [STORE, STORE_CREDENTIALS = ''] = process.env.TEST_OBJECT_STORE?.split(' ') ?? [];
@@ -117,7 +121,8 @@ export async function startProcess(
       env: {
         ...programEnvironment,
         ...WITHOUT_CONSOLE,
-        ...(options.program === undefined && SNAPSHOTS_ANYWHERE),
+        // An earlier release refuses this setting.
+        ...(options.program === undefined && loneSnapshots),
         ...options.env,
       },
     },

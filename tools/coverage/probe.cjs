@@ -110,6 +110,18 @@ function flagsFor(args) {
  * @typedef {{ spawn(options: { file: string, args: string[], envPairs: string[] }): unknown }} Spawning
  */
 
+/**
+ * Adds the probe's folders to the plan of a confined process. Other variables are returned unchanged.
+ * @param {string} variable
+ */
+function withProbeFolders(variable) {
+  const name = 'LOCKHOLM_LAUNCH=';
+  if (!variable.startsWith(name)) return variable;
+  const plan = JSON.parse(variable.slice(name.length));
+  plan.needs.push({ path: __dirname, access: 'write' }, { path: stripped, access: 'read' });
+  return name + JSON.stringify(plan);
+}
+
 function followChildren() {
   const prototype = /** @type {Spawning} */ (/** @type {unknown} */ (childProcess.ChildProcess.prototype));
   const { spawn } = prototype;
@@ -117,6 +129,7 @@ function followChildren() {
     if (options.file === process.execPath) options.args.splice(1, 0, ...flagsFor(options.args));
     // Another program, such as a shell, may start Node in turn.
     else options.envPairs.push(`NODE_OPTIONS=${preload}`);
+    options.envPairs = options.envPairs.map(withProbeFolders);
     return spawn.call(this, options);
   };
   for (const name of /** @type {const} */ (['spawnSync', 'execFileSync'])) {

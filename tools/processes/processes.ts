@@ -53,7 +53,8 @@ export const processes: readonly Process[] = [
   {
     name: 'launcher',
     entries: ['base/processes/launcher.ts'],
-    secrets: 'None. It enters [the sandbox](decisions/confinement.md), and becomes the front or the volume host.',
+    secrets:
+      'None. It enters [the sandbox](decisions/confinement.md), and becomes the front or the volume host.',
     opens: [],
   },
   {

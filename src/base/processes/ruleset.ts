@@ -54,13 +54,17 @@ interface Found extends Place {
 async function find({ path, access }: Place): Promise<Found[]> {
   const real = await realpath(path).catch(() => undefined);
   const stats = real === undefined ? undefined : await stat(real).catch(() => undefined);
-  return real === undefined || stats === undefined ? [] : [{ path: real, access, isFolder: stats.isDirectory() }];
+  return real === undefined || stats === undefined
+    ? []
+    : [{ path: real, access, isFolder: stats.isDirectory() }];
 }
 
 /** Returns the real paths of the existing files whose paths start with this one. */
 async function findSecrets(path: string): Promise<readonly string[]> {
   const names = await readdir(dirname(path)).catch(() => [basename(path)]);
-  const paths = names.filter((name) => name.startsWith(basename(path))).map((name) => join(dirname(path), name));
+  const paths = names
+    .filter((name) => name.startsWith(basename(path)))
+    .map((name) => join(dirname(path), name));
   const found = await Promise.all(places('file', ...paths).map(find));
   return found.flat().flatMap((each) => (each.isFolder ? [] : each.path));
 }

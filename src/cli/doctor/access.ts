@@ -95,7 +95,10 @@ const sandbox: Check = (checkup) => {
     return problem('The sandbox is off, so a flaw in the server could reveal the seal.', set('sandbox=on'));
   if (found === undefined) return needsServer(checkup);
   if (found.State !== 'on')
-    return note('This system offers no Landlock, so a flaw in the server could reveal the seal.', SANDBOX_PAGE);
+    return note(
+      'This system offers no Landlock, so a flaw in the server could reveal the seal.',
+      SANDBOX_PAGE,
+    );
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
   return [
     ...found.Readable.map((path) =>
@@ -107,14 +110,20 @@ const sandbox: Check = (checkup) => {
       ),
     ),
     ...found.Writable.map((path) =>
-      problem(`The sandbox cannot protect ${path}. Keep it outside data, backup and lone-snapshots.`, SANDBOX_PAGE),
+      problem(
+        `The sandbox cannot protect ${path}. Keep it outside data, backup and lone-snapshots.`,
+        SANDBOX_PAGE,
+      ),
     ),
     ...found.Refused.map(({ Setting, Path }) =>
       problem(`The sandbox refuses ${Path}, which the setting ${Setting} names.`, command('status')),
     ),
     found.Abi < SOCKETS_ABI &&
       mayReachManager &&
-      note('On this kernel, the sandbox holds only in a container, or for a user without a login or root’s rights.', SANDBOX_PAGE),
+      note(
+        'On this kernel, the sandbox holds only in a container, or for a user without a login or root’s rights.',
+        SANDBOX_PAGE,
+      ),
   ];
 };
 

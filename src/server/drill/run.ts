@@ -138,7 +138,11 @@ async function readCopy({ settings, seal, signal, progress }: Drill, data: strin
   signal.throwIfAborted();
   // The copy gets the default settings, so it has no address of the live database, repository, bucket or
   // hosts.
-  const own = loadSettings({ flags: { data, seal: settings.seal, sandbox: settings.sandbox }, env: {}, cwd: data });
+  const own = loadSettings({
+    flags: { data, seal: settings.seal, sandbox: settings.sandbox },
+    env: {},
+    cwd: data,
+  });
   let result: DrillCounts | undefined;
   let problem: string | undefined;
   const onProblem = (message: string): void => {

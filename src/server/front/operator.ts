@@ -1,5 +1,6 @@
 /** Composes the service behind the operator's socket. */
 
+import { describeSandbox } from '../operator/sandbox.ts';
 import type { Service } from '../../base/aws/call.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { backupStatus } from '../backup/status.ts';
@@ -60,6 +61,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     seal: front.seal,
     facts: () => live.current.facts,
     access: () => ({ ...live.current, dev: front.custodians.isDev }),
+    sandbox: () => describeSandbox(live.current),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
     ...front.databaseWatch.facts,
     problems: () => front.monitor.inspect(),

@@ -25,7 +25,10 @@ export function watchSandbox(live: LiveSettings, log: Log, restart: () => void):
     if (need === undefined || !isWatching) return;
     stop();
     const { setting, path } = need;
-    log.warn('the front restarts, because its sandbox does not cover the path of a setting yet', { setting, path });
+    log.warn('the front restarts, because its sandbox does not cover the path of a setting yet', {
+      setting,
+      path,
+    });
     restart();
   });
   function stop(): void {

@@ -38,6 +38,9 @@ export async function describeSandbox(settings: Settings): Promise<SandboxStatus
     Abi: abi,
     Readable: [...readable],
     Writable: [...writable],
-    Refused: (await findRefusedNeeds(settings)).map(({ setting, path }) => ({ Setting: setting, Path: path })),
+    Refused: (await findRefusedNeeds(settings)).map(({ setting, path }) => ({
+      Setting: setting,
+      Path: path,
+    })),
   };
 }

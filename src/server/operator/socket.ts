@@ -30,7 +30,8 @@ export async function placeOperatorSocket(
 ): Promise<() => Promise<void>> {
   const folder = prepareSocketFolder(data);
   const path = join(folder, SOCKET);
-  if (folder !== data) await replaceFileDurably(join(data, POINTER), `${JSON.stringify({ socket: path })}\n`, 0o600);
+  if (folder !== data)
+    await replaceFileDurably(join(data, POINTER), `${JSON.stringify({ socket: path })}\n`, 0o600);
   // The temporary path is no longer than the final one, so it also fits into sun_path.
   const making = await mkdtemp(join(folder, 'o-'));
   try {

@@ -36,7 +36,8 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   storePasswordFile: ({ storePasswordFile }) => places('file', storePasswordFile),
   tlsCert: ({ tlsCert }) => places('file', tlsCert),
   tlsKey: ({ tlsKey }) => places('file', tlsKey),
-  volumeHostKey: ({ volumeHost, volumeHostKey }) => (volumeHost === null ? [] : places('file', volumeHostKey)),
+  volumeHostKey: ({ volumeHost, volumeHostKey }) =>
+    volumeHost === null ? [] : places('file', volumeHostKey),
   xksClientCa: ({ xksClientCa }) => places('file', xksClientCa),
   xksTlsCert: ({ xksTlsCert }) => places('file', xksTlsCert),
   xksTlsKey: ({ xksTlsKey }) => places('file', xksTlsKey),

@@ -26,15 +26,15 @@ type Writes = 'none' | ((settings: Settings) => readonly NamedFolder[]);
 
 /** Each subfolder can be a mount or a link. A node's database is PostgreSQL, which is measured there. */
 export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] => [
-    { id: store === null ? 'database' : 'data', folder: data },
-    { id: 'journal', folder: journalPath(data) },
-    { id: 'tiles', folder: join(data, TILES_FOLDER) },
-    { id: 'objects', folder: objectsPath(data) },
-    { id: 'orders', folder: join(data, 'orders') },
-    { id: 'spare-images', folder: spareImagesPath(data) },
-    ...volumeFolders(data),
-    ...hsmFolders(data),
-  ];
+  { id: store === null ? 'database' : 'data', folder: data },
+  { id: 'journal', folder: journalPath(data) },
+  { id: 'tiles', folder: join(data, TILES_FOLDER) },
+  { id: 'objects', folder: objectsPath(data) },
+  { id: 'orders', folder: join(data, 'orders') },
+  { id: 'spare-images', folder: spareImagesPath(data) },
+  ...volumeFolders(data),
+  ...hsmFolders(data),
+];
 
 /** A new setting that could hold a path does not compile until it has a line here. */
 const writes: Readonly<Record<TextSetting, Writes>> = {

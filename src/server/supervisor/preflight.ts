@@ -30,7 +30,9 @@ import { checkInit } from './init-check.ts';
  * Runs the checks that only read, and returns the files that the setting `init` leads to. Rejects with advice
  * for the operator.
  */
-export async function checkEveryStart(settings: Settings): Promise<{ readonly initFiles: readonly string[] }> {
+export async function checkEveryStart(
+  settings: Settings,
+): Promise<{ readonly initFiles: readonly string[] }> {
   findTemporaryFolder();
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);

@@ -62,7 +62,8 @@ export const frontProgram = (settings: Settings, plan: (current: Settings) => La
   main: programFile('server/front/main'),
   argv: [],
   settings: plainData(settings),
-  sandbox: (current: JsonObject) => (isSandboxed(settings) ? plan(current as unknown as Settings) : undefined),
+  sandbox: (current: JsonObject) =>
+    isSandboxed(settings) ? plan(current as unknown as Settings) : undefined,
   env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
 });
 

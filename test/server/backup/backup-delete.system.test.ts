@@ -6,8 +6,10 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { startServer, type TestServer } from '../../support/server.ts';
+import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../operator/node.ts';
+
+allowLoneSnapshots();
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

@@ -19,9 +19,11 @@ import { callOperator } from '../../../src/cli/operator-client.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { startServer, type TestServer } from '../../support/server.ts';
+import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
+
+allowLoneSnapshots();
 
 const PASSWORD = 'kmsuser-password';
 

@@ -15,8 +15,10 @@ import {
 } from '@aws-sdk/client-kms';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmMain } from '../../support/environment.ts';
-import { startServer, type TestServer } from '../../support/server.ts';
+import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../operator/node.ts';
+
+allowLoneSnapshots();
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

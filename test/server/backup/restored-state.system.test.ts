@@ -19,6 +19,9 @@ import { processesOf } from '../../support/processes.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import { setUp } from './fixture.ts';
 import { filesIn, startSite, until } from './site.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 const issuer = await startOidcIssuer();
 const site = await startSite([

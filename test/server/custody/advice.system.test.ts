@@ -12,10 +12,12 @@ import { anyCaller, credentialsIn, element, succeeded } from '../../support/any-
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { startServer } from '../../support/server.ts';
+import { allowLoneSnapshots, startServer } from '../../support/server.ts';
 import { clientEnvironment, readCredentials } from '../../system/clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { startRunning } from './running.ts';
+
+allowLoneSnapshots();
 
 await requirePrograms('python-clients', 'bash');
 

@@ -35,6 +35,9 @@ import {
   sourcesOf,
 } from './collected.ts';
 import { startRunning } from './running.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 const kms = await startKms();
 const folder = await temporaryFolder();

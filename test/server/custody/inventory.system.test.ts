@@ -12,6 +12,9 @@ import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { root } from '../../system/clients/environment.ts';
 import { startRunning } from './running.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 const filesIn = async (folder: string): Promise<readonly string[]> =>
   (await readdir(folder, { recursive: true, withFileTypes: true }))

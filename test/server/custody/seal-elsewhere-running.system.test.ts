@@ -9,6 +9,9 @@ import { test } from 'node:test';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { commandOnly, startRunning } from './running.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };

@@ -28,6 +28,9 @@ import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { oaep } from '../../support/wrapping.ts';
 import { assertAlone, type RunningServer, reportedCells, startRunning } from './running.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 let server: RunningServer;
 before(async () => {

@@ -22,6 +22,9 @@ import { approvedRequest, establishCustodians, runFile } from '../../support/cus
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startSite, until } from '../backup/site.ts';
 import { sealWhen } from './commands.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 const site = await startSite();
 after(() => site[Symbol.asyncDispose]());

@@ -33,7 +33,11 @@ export async function refuseCopiedFolder(
 }
 
 /** Returns whether the folder has another copy of this server. A link or a second mount is not a copy. */
-async function hasOriginal(folder: string, pointTime: number, { data, writer }: Pick<BackupSource, 'data' | 'writer'>) {
+async function hasOriginal(
+  folder: string,
+  pointTime: number,
+  { data, writer }: Pick<BackupSource, 'data' | 'writer'>,
+) {
   const own = await stat(storePath(data), { bigint: true });
   const other = await stat(storePath(folder), { bigint: true });
   if (own.dev === other.dev && own.ino === other.ino) return false;

@@ -116,7 +116,17 @@ const output = structure(
     Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
     ...hsmStatusMembers,
   },
-  ['Access', 'AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket', 'Sandbox'],
+  [
+    'Access',
+    'AdminEndpoint',
+    'Checkpoint',
+    'Database',
+    'DiskProblem',
+    'Domain',
+    'Nodes',
+    'ObjectBucket',
+    'Sandbox',
+  ],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */

@@ -16,9 +16,11 @@ import {
   runFile,
   signedBy,
 } from '../../../support/custodians.ts';
-import { startServer } from '../../../support/server.ts';
+import { allowLoneSnapshots, startServer } from '../../../support/server.ts';
 import { temporaryFolder } from '../node.ts';
 import { eventsOf, kmsClient, newOwner } from './tenant.ts';
+
+allowLoneSnapshots();
 
 const folder = await temporaryFolder();
 const at = (name: string): string => join(folder.path, name);

@@ -15,6 +15,9 @@ import { blockOf } from '../../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { filesIn, until } from '../../backup/site.ts';
 import { startVolumeSite } from './site.ts';
+import { allowLoneSnapshots } from '../../../support/server.ts';
+
+allowLoneSnapshots();
 
 await fileNeedsOneServer(
   'restores data folders; test/server/backup/volume-host.system.test.ts restores nodes',

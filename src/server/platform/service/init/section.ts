@@ -16,6 +16,8 @@ export interface InitSection<Item = object> {
   readonly secrets: readonly string[];
   /** Members that need `--dev`, each with what it chooses. `tags/name` is a member of `tags`. */
   readonly devOnly: Readonly<Record<string, string>>;
+  /** Returns the paths of the files that `apply` reads, which the front's sandbox must allow. */
+  files?(item: Item): readonly string[];
   /** Finds what is wrong with an item that fits the schema. `path` leads to the item. */
   problems(item: Item, path: readonly string[], folder: string): Iterable<SchemaProblem>;
   /** Creates what is missing, updates what differs, and deletes nothing. Rejects with ServiceError. */
