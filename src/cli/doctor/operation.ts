@@ -88,9 +88,10 @@ const isPrivate = (host: string): boolean =>
 
 const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
   const mend = set('admin-listen=127.0.0.1:9466');
-  if (adminListen === null || (status !== undefined && status.AdminEndpoint === undefined))
+  // A running server may have got its listener from the command line.
+  if (status === undefined ? adminListen === null : status.AdminEndpoint === undefined)
     return problem('No metrics are served, so no alert can fire.', mend);
-  const open = [adminListen.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
+  const open = [adminListen?.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
   return (
     open !== undefined &&
     problem(`Metrics have no authentication, and ${open} is not a private address.`, mend)

@@ -172,10 +172,10 @@ export const serverProblems = {
       level: 'warning',
       minutes: 10,
       summary:
-        'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the backup counts from 128 MiB or half.',
+        'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. The disk of the backup is also low with less than 128 MiB free, once it is half full.',
       advice:
         'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
-        'A lower `backup-days` shrinks the backup. ' +
+        'The backup also keeps overwritten and deleted content, which that does not show. A lower `backup-days` shrinks it. ' +
         'The audit log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
       detect: ({ measureDisks }) => describeLowDisks(measureDisks()),
     },

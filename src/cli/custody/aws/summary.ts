@@ -43,7 +43,7 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
     ...moveLines(report, width),
     '',
     ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
-    ...clamp(wrapText(gapsText(report), width - 2), 2),
+    ...clamp(wrapText(gapsText(report), width - 2), 3),
     `For evidence, remedies, prices and sources, ${page ? `open ${page}` : 'add --html FILE'}.`,
   ];
   return [

@@ -29,7 +29,7 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'cheap-way': {
     title: 'Signs of keys exported from CloudHSM',
     why: 'The cheap way is to make a key in CloudHSM, export it, and import it into KMS. That saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
-    next: 'Trace the imported key. If it must stay in HSMs, encrypt the data again under a key in a key store.',
+    next: 'Ask whoever imported the key where it came from. If it must stay in HSMs, encrypt the data again under a key in a key store.',
     needs: ['keys', 'data', 'hsms'],
   },
   imported: {

@@ -7,7 +7,7 @@ import { count } from './words.ts';
 export const MOVES_TITLE = 'Move these first';
 
 export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
-  const machines = moves.some(({ to }) => to !== 'kms') ? ', plus your own machines' : '';
+  const machines = moves.some(({ to }) => to !== 'kms') ? ', plus requests and your own machines' : '';
   const what = moves.length === 1 ? 'it' : `all ${moves.length.toLocaleString('en-US')}`;
   return `Moving ${what} costs ${dollars(monthlyUsd)} a month for ${count(keys, 'key')}${machines}.`;
 }

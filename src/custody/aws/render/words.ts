@@ -82,8 +82,21 @@ export function topFindings({ findings }: AwsReport): readonly AwsFinding[] {
   return [...new Set([findings[0] ?? [], urgent ?? []].flat())];
 }
 
+/** What cannot wait comes first: public access, and data that is about to be lost. The first move follows. */
 export function nextStep(report: AwsReport): string {
-  const { level, gaps } = report;
+  const { level, gaps, findings, plan } = report;
+  const [move] = plan.moves;
+  if (move) {
+    const steps = [
+      findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful) &&
+        'close what is open to everybody',
+      findings.some(({ kind, due }) => kind === 'key-at-risk' && due !== undefined) &&
+        'save the data that may be lost',
+      `move ${move.kind} ${move.name}`,
+    ];
+    const text = steps.filter(Boolean).join(', then ');
+    return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+  }
   const [first, urgent] = topFindings(report);
   if (first)
     return `${findingRows[first.kind].next}${urgent ? ' Also close what is open to everybody.' : ''}`;

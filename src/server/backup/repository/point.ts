@@ -29,7 +29,7 @@ export interface Shortfall {
 export function shortfallText({ since, bytes }: Shortfall): string {
   const amounts = Object.entries(bytes)
     .sort(([, a], [, b]) => b - a)
-    .map(([account, size]) => `${Math.ceil(size / 2 ** 20)} MiB of ${account}`);
+    .map(([account, size]) => `${Math.ceil(size / 2 ** 20)} MiB in account ${account}`);
   return `content that found no space since ${isoTime(since)}: ${amounts.join(', ')}`;
 }
 
