@@ -307,8 +307,9 @@ groups:
           severity: critical
         annotations:
           summary: The backup repository has no space for content. Keys and rights are still saved.
-          description: Add space, or run `lockholm backup prune --now`. The content then catches up. The repository keeps
-            overwritten and deleted content for `backup-days`, which no account’s limit counts.
+          description: Add space, and the content catches up. So it does after `lockholm backup prune --now`, which erases the
+            earlier restore points of all accounts. The repository keeps overwritten and deleted content for
+            `backup-days`, which no account’s limit counts.
       - alert: LockholmStateUnreadable
         expr: lockholm_problem{kind="StateUnreadable"} == 1
         for: 5m
@@ -389,11 +390,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. A small disk of the
-            backup counts from 128 MiB or half.
-          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. A lower
-            `backup-days` shrinks the backup. The audit log grows without limit unless `journal-retention-days` is set.
-            On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.
+          summary: A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. The disk of the
+            backup is also low with less than 128 MiB free, once it is half full.
+          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The
+            backup also keeps overwritten and deleted content, which that does not show. A lower `backup-days` shrinks
+            it. The audit log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size`
+            with the disk, and run `lockholm admin reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m

@@ -57,7 +57,7 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
         printFacts([
           ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
           [
-            'whole',
+            'undamaged',
             'yes: every file matches its hash',
             client
               ? 'Every file was decrypted and is authentic.'
