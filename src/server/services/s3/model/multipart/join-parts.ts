@@ -13,7 +13,7 @@ import { badDigest, entityTooSmall, invalidPart, invalidRequest } from '../../er
 import { digestsFor, wrongChecksum } from '../checks.ts';
 import { bindingOf, type ObjectParts, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { type Body, type WrittenContent, writeSealed } from '../storage/write.ts';
+import { type Body, type SealedContent, type WrittenContent, writeSealed } from '../storage/write.ts';
 import { bucketKeyOf } from '../stored-object.ts';
 import { combineCrcs } from './crc-combine.ts';
 import {
@@ -23,7 +23,7 @@ import {
   type UploadChecksum,
   uploadTable,
 } from './upload-rows.ts';
-import { idOf, numberOf, partRowId } from './uploads.ts';
+import { checkSameKey, idOf, numberOf, partRowId } from './uploads.ts';
 
 /** A part as listed in a CompleteMultipartUpload request. */
 export interface NamedPart {
@@ -102,8 +102,36 @@ export async function joinParts(
   const values = kind?.type === 'COMPOSITE' ? found.map((part) => part.checksum?.value ?? '') : [];
   const sums = checksum && { sums: sealPartSums(objectKey, binding, { ...checksum, parts: values }) };
   const list = encodePartList({ parts, ...sums });
-  const listSize = list.length;
-  const listKey = (await bucketKeyOf(bucket, s3)).partsKey(binding);
+  const { sealed, members } = await writePartList(list, generation, bucket, key, s3);
+  return {
+    written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
+    parts: { count: parts.length, ...members, upload: idOf(upload) },
+    size,
+    etag: etagOfParts(asked.parts),
+    checksum,
+    upload,
+    unchanged: found.map(({ row }) => row),
+  };
+}
+
+export interface WrittenPartList {
+  readonly sealed: SealedContent;
+  /** What the object's row needs in order to read the list. */
+  readonly members: Pick<ObjectParts, 'bucketKey' | 'list'>;
+}
+
+/** Writes an encoded part list under the newest bucket key. It takes ownership of `list`. */
+export async function writePartList(
+  list: Buffer,
+  generation: string,
+  bucket: StoredBucket,
+  key: string,
+  s3: S3,
+): Promise<WrittenPartList> {
+  const binding = bindingOf(bucket.id, key, generation);
+  const bucketKey = await bucketKeyOf(bucket, s3);
+  const { newest } = bucketKey;
+  const listKey = bucketKey.partsKey(binding, newest);
   try {
     const digests = digestsFor({}, false);
     const sealed = await writeSealed(
@@ -111,15 +139,7 @@ export async function joinParts(
       listKey,
       s3,
     );
-    return {
-      written: { ...sealed, wrap: Promise.resolve(upload.value.wrap) },
-      parts: { count: parts.length, list: listSize, upload: idOf(upload) },
-      size,
-      etag: etagOfParts(asked.parts),
-      checksum,
-      upload,
-      unchanged: found.map(({ row }) => row),
-    };
+    return { sealed, members: { list: sealed.manifest.size, ...(newest > 0 && { bucketKey: newest }) } };
   } finally {
     listKey.erase();
   }
@@ -156,6 +176,7 @@ async function findParts(
 ): Promise<readonly FoundPart[]> {
   const stored = new Map<number, StoredPart>();
   for await (const part of scanAll(rows, partTable, `${upload.id}/`)) stored.set(numberOf(part), part);
+  await checkSameKey(upload, rows);
   const found: FoundPart[] = [];
   for (const [index, { number, etag, checksum }] of named.entries()) {
     if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();
