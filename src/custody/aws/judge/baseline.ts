@@ -4,10 +4,10 @@
  */
 import type { Level } from '../../levels.ts';
 import { protections } from '../collect/keys.ts';
+import type { AccountSurvey } from '../collect/survey.ts';
 import { protectionWords } from './arrangements.ts';
 import { type AwsFinding, type FindingKind, resourceName } from './findings.ts';
-import { hasUnknownKeys, type JudgedResource } from './inventory.ts';
-import type { AwsReport } from './report.ts';
+import { type AwsInventory, hasUnknownKeys, type JudgedResource } from './inventory.ts';
 
 const changeKinds = ['worse', 'new', 'better', 'gone'] as const;
 
@@ -28,15 +28,23 @@ export interface Comparison {
   readonly changes: readonly Change[];
 }
 
+/** The part of a report that a comparison reads. */
+interface ComparedReport extends AwsInventory {
+  readonly at: string;
+  readonly accounts: readonly Pick<AccountSurvey, 'id' | 'regions'>[];
+  readonly findings: readonly AwsFinding[];
+  readonly mayHide: readonly FindingKind[];
+}
+
 export const isRegression = ({ change }: Change): boolean => change === 'new' || change === 'worse';
 
-export function compareReports(before: AwsReport, now: AwsReport): Comparison {
+export function compareReports(before: ComparedReport, now: ComparedReport): Comparison {
   const changes = [...compareFindings(before, now), ...compareResources(before, now)];
   const rank = ({ change }: Change) => changeKinds.indexOf(change);
   return { at: before.at, changes: changes.sort((a, b) => rank(a) - rank(b)) };
 }
 
-function compareResources(before: AwsReport, now: AwsReport): readonly Change[] {
+function compareResources(before: ComparedReport, now: ComparedReport): readonly Change[] {
   const identify = ({ kind, arn }: JudgedResource) => `${kind} ${arn}`;
   const earlier = new Map(before.resources.map((each) => [identify(each), each]));
   const words = ({ protection }: JudgedResource) => protectionWords[protection].name;
@@ -67,7 +75,7 @@ function compareResources(before: AwsReport, now: AwsReport): readonly Change[] 
 const identifyFinding = ({ kind, arn }: AwsFinding): string =>
   `${kind === 'cheap-way' ? 'imported' : kind} ${arn}`;
 
-function compareFindings(before: AwsReport, now: AwsReport): readonly Change[] {
+function compareFindings(before: ComparedReport, now: ComparedReport): readonly Change[] {
   // A block on public access that cannot be read counts as off, so a gap can also add a finding.
   const unsure = new Set(before.gaps.filter(({ topics }) => topics.includes('access')).map(({ arn }) => arn));
   const isCertain = ({ kind, arn }: AwsFinding) =>
