@@ -66,6 +66,7 @@ settings:
   - seal-command
   - seal-pkcs11
   - recovery-folder
+  - sandbox
   - regions
   - log-level
   - journal-segment-size

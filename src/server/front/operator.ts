@@ -1,12 +1,12 @@
 /** Composes the service behind the operator's socket. */
 
-import { describeSandbox } from '../operator/sandbox.ts';
 import type { Service } from '../../base/aws/call.ts';
 import { lockholmVersion } from '../../base/files/version.ts';
 import { backupStatus } from '../backup/status.ts';
 import { startCustody } from '../operator/custody/start.ts';
 import { operatorSubsystem } from '../operator/index.ts';
 import type { OperatorParts, ServerFacts } from '../operator/parts.ts';
+import { describeSandbox } from '../operator/sandbox.ts';
 import { operatorService } from '../operator/service.ts';
 import { cloudHsmService, hsmStatus } from '../services/cloudhsm/index.ts';
 import { kmsService } from '../services/kms/index.ts';

@@ -16,10 +16,10 @@ import type { DomainDescription } from '../../../src/server/seal/operations/desc
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { processesOf } from '../../support/processes.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import { setUp } from './fixture.ts';
 import { filesIn, startSite, until } from './site.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
 
 allowLoneSnapshots();
 

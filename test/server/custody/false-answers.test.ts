@@ -21,6 +21,7 @@ import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/cust
 import { succeeded } from '../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { importing } from '../services/kms/importing.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
@@ -35,7 +36,6 @@ import {
   sourcesOf,
 } from './collected.ts';
 import { startRunning } from './running.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
 
 allowLoneSnapshots();
 

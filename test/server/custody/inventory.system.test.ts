@@ -10,9 +10,9 @@ import { tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
 import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/records/inventory.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
 import { root } from '../../system/clients/environment.ts';
 import { startRunning } from './running.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
 
 allowLoneSnapshots();
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
-import { commandOnly, startRunning } from './running.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
+import { commandOnly, startRunning } from './running.ts';
 
 allowLoneSnapshots();
 

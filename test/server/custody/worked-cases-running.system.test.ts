@@ -26,9 +26,9 @@ import { SeizedFolder } from '../../../tools/tour/order/seized-folder.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
 import { oaep } from '../../support/wrapping.ts';
 import { assertAlone, type RunningServer, reportedCells, startRunning } from './running.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
 
 allowLoneSnapshots();
 

@@ -20,9 +20,9 @@ import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
 import { startSite, until } from '../backup/site.ts';
 import { sealWhen } from './commands.ts';
-import { allowLoneSnapshots } from '../../support/server.ts';
 
 allowLoneSnapshots();
 

@@ -19,6 +19,9 @@ import { approvedRequest, establishCustodians, runFile, signedBy } from '../../s
 import { lockholmMain } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { root } from '../clients/environment.ts';
+import { allowLoneSnapshots } from '../../support/server.ts';
+
+allowLoneSnapshots();
 
 await requirePrograms('systemd-socket-activate', 'ssh-keygen');
 
