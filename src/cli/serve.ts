@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { cloneExports } from '../base/processes/clone-exports.ts';
@@ -104,7 +104,7 @@ export const reachedAddress = (address: string): string =>
 
 function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
-  const use = dev ? howToUseDev(endpoint) : howToUse(data);
+  const use = dev ? howToUseDev(endpoint) : howToUse(served);
   const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
   const exports = cloneExports(data);
   if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
@@ -169,9 +169,10 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
     AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
     AWS_CONFIG_FILE: join(data, 'config'),
   };
-  const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
-  // A lockholm.yaml in the current folder may be valid only with the server's flags.
-  const { stdout } = await promisify(execFile)(process.execPath, args, { env, cwd: data });
+  const args = ['--disable-sigusr1', programFile('main'), 'console', '--endpoint-url', endpoint];
+  // A lockholm.yaml in the current folder may be valid only with the server's flags, and the front could
+  // write one into the data folder.
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env, cwd: '/' });
   return stdout.trim();
 }
 
@@ -181,12 +182,21 @@ const howToUseDev = (endpoint: string): readonly string[] => [
   '  aws kms create-key',
 ];
 
-function howToUse(data: string): readonly string[] {
+function howToUse({ data, seal, endpoint }: ServerSummary): readonly string[] {
   const credentials = join(data, 'credentials');
   const config = join(data, 'config');
   if (!existsSync(credentials) || !existsSync(config)) {
     return [
       `To make an access key: lockholm account create-access-key 000000000000 --data ${quoteForShell(data)}`,
+    ];
+  }
+  // The front writes both files, and an AWS client runs the program that `credential_process` names in either.
+  // That gains it nothing only if it can read the seal anyway.
+  if (dirname(seal) !== data) {
+    return [
+      `To use it, enter the access key from ${credentials} here, then for example: aws kms create-key`,
+      `  export AWS_PROFILE=lockholm AWS_ENDPOINT_URL=${quoteForShell(endpoint)}`,
+      '  aws configure --profile lockholm',
     ];
   }
   return [

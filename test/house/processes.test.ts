@@ -34,10 +34,10 @@ test('each kind of sensitive code is loaded by a process, so none was renamed', 
   assert.deepEqual(new Set(processes.flatMap(({ opens }) => opens)), new Set(Object.keys(sensitiveCode)));
 });
 
-test('native code is loaded only for PKCS#11 modules, and to free the disk space of volumes', () => {
+test('native code is loaded only for PKCS#11 modules, and for system calls that Node lacks', () => {
   assert.deepEqual(
     sourceFiles().filter((path) => /'node:ffi'|process\.dlopen|\bcreateRequire\b/.test(read(path))),
-    ['src/keys/pkcs11/module.ts', 'src/keys/volume-host/store/disk.ts'],
+    ['src/base/ffi.ts', 'src/keys/pkcs11/module.ts'],
   );
 });
 

@@ -1,32 +1,33 @@
 /**
- * Pairs of connected sockets, to be passed to child processes over IPC. They are connected through a Unix
- * socket in a private folder, which is removed afterwards.
+ * Pairs of connected sockets, to be passed to child processes over IPC. Some carry the root key. They have no
+ * name, because any process of the server's user could connect to a listening socket first: socketpair(2).
  */
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { createConnection, createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
-import { findTemporaryFolder } from '../files/temporary-folder.ts';
+import { Socket } from 'node:net';
+import { loadFfi } from '../ffi.ts';
 
-const SOCKET = 'pair';
+const AF_UNIX = 1;
+const SOCK_STREAM = 1;
+/** Only Linux has this flag. On macOS, Node starts children without the descriptors that it does not pass. */
+const SOCK_CLOEXEC = process.platform === 'linux' ? 0o2000000 : 0;
+
+const loadLibc = () =>
+  loadFfi().dlopen(null, { socketpair: { arguments: ['i32', 'i32', 'i32', 'pointer'], return: 'i32' } });
+let libc: ReturnType<typeof loadLibc> | undefined;
+/** The kernel writes to this through a raw pointer, so it must never be collected or moved. */
+const descriptors = new Int32Array(new ArrayBuffer(8));
 
 /** Resolves with two connected sockets. Both are paused, so that no early data is lost. */
 export async function makePair(): Promise<readonly [Socket, Socket]> {
-  // mkdtemp creates the folder with mode 0700.
-  const folder = mkdtempSync(join(findTemporaryFolder(`lockholm-XXXXXX/${SOCKET}`), 'lockholm-'));
-  const server = createServer({ pauseOnConnect: true });
-  try {
-    const path = join(folder, SOCKET);
-    server.listen(path);
-    await once(server, 'listening');
-    const near = createConnection(path);
-    near.pause();
-    const [[far]] = await Promise.all([once(server, 'connection'), once(near, 'connect')]);
-    // node:child_process adds listeners to the server of each socket it sends. Detach the server to avoid
-    // that leak.
-    return [near, Object.assign(far as Socket, { server: null })];
-  } finally {
-    server.close();
-    rmSync(folder, { recursive: true, force: true });
-  }
+  libc ??= loadLibc();
+  const pointer = loadFfi().getRawPointer(descriptors);
+  if (libc.functions.socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pointer) !== 0)
+    throw new Error('socketpair failed, probably because too many files are open');
+  const [near = -1, far = -1] = descriptors;
+  return [openPaused(near), openPaused(far)];
+}
+
+/** Without `pauseOnCreate`, which Node's own servers use, a socket reads into its buffer at once. */
+function openPaused(fd: number): Socket {
+  const options = { fd, readable: true, writable: true, pauseOnCreate: true };
+  return new Socket(options);
 }

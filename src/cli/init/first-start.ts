@@ -17,7 +17,7 @@ function launch(site: Site, words: readonly string[]) {
   );
   // A server stops when this channel closes, so an interrupted run leaves none behind.
   const stdio: StdioOptions = ['ignore', 'pipe', 'pipe', 'ipc'];
-  const args = [MAIN, ...words, '--config', site.layout.settings];
+  const args = ['--disable-sigusr1', MAIN, ...words, '--config', site.layout.settings];
   const child = spawn(process.execPath, args, { ...findServiceUser(site), env, stdio, cwd: '/' });
   let log = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk) => {

@@ -82,7 +82,7 @@ async function startInBackground(id: string) {
   await using file = await open(log, 'a', 0o600);
   const { size } = await file.stat();
   const args = process.argv.slice(1).filter((each) => each !== '--background');
-  const child = spawn(process.execPath, args, {
+  const child = spawn(process.execPath, ['--disable-sigusr1', ...args], {
     detached: true,
     stdio: ['ignore', 'ignore', file.fd, 'ipc'],
   });

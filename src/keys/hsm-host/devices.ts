@@ -2,6 +2,7 @@
  * The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in
  * (docs/operate/devices.md).
  */
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { parse } from 'yaml';
@@ -38,6 +39,13 @@ export function readDevices(path: string): readonly Device[] {
 
 const tokenOf = ({ module, token, parameters, environment = {} }: Device): string =>
   JSON.stringify([module, token, parameters, Object.entries(environment).sort()]);
+
+/**
+ * Identifies an entry. Under custodians, the front keeps the approved entries when the file changes. It sends
+ * their digests, so it can keep the host from loading another module, but can never name one.
+ */
+export const deviceDigest = (device: Device): string =>
+  hash('sha256', `${tokenOf(device)} ${device.generatesIv === true}`);
 
 function parseDevice(name: string, settings: unknown): Device {
   const invalid = (what: string): Error => new Error(`the device ${name} ${what}`);

@@ -15,6 +15,7 @@ import type { Log } from '../../base/wire/process-log.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import type { SealKeys } from '../seal/file/document.ts';
 import { hostSecretOf } from '../seal/file/host-secret.ts';
+import type { Device } from './devices.ts';
 import type { OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
@@ -23,6 +24,8 @@ export interface HostProcessOptions {
   /** Throws if the seal cannot be opened now. */
   sealKeys(): SealKeys;
   readonly machine?: OwnMachine;
+  /** The only devices whose modules the host loads. */
+  readonly devices?: readonly Device[] | undefined;
   /** Takes the server's end of each new pair, which is paused. */
   onPair(socket: Socket): void;
   /** The host cannot run, so the server must stop. */
@@ -165,12 +168,9 @@ export class HostProcess {
   }
 }
 
-function startHost({ data, machine }: HostProcessOptions) {
+function startHost({ data, machine, devices }: HostProcessOptions) {
   return spawn(process.execPath, ['--disable-sigusr1', MAIN, data], {
-    env: {
-      ...childEnvironment(),
-      ...(machine !== undefined && { MACHINE: JSON.stringify(machine) }),
-    },
+    env: { ...childEnvironment(), SETTINGS: JSON.stringify({ machine, devices }) },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
 }

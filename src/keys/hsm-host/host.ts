@@ -18,7 +18,7 @@ import { modes } from '../hsm/protocol/values.ts';
 import { BackupFiles } from './backup-files.ts';
 import type { BackupTarget } from './backup-target.ts';
 import { BrokerProcess } from './broker/process.ts';
-import type { Device } from './devices.ts';
+import { type Device, deviceDigest } from './devices.ts';
 import { eraseHsmFiles, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
@@ -31,7 +31,6 @@ export interface OwnMachine {
   readonly id: string;
   /** All HSMs listen on it, each on its own port. */
   readonly address: string;
-  readonly devices: readonly Device[];
   /** Default: none. */
   readonly backupTarget?: BackupTarget;
 }
@@ -39,6 +38,8 @@ export interface OwnMachine {
 export interface HostOptions {
   readonly data: string;
   readonly machine?: OwnMachine;
+  /** The setting `devices`. Default: none. */
+  readonly devices?: readonly Device[];
   readonly log: Log;
   /** Requests the host secret. The answer arrives through `HostedHsm.start` or `HostedHsm.startFailed`. */
   requestSecret(hsmId: string, family: string): void;
@@ -194,13 +195,15 @@ export class Host {
     return broker.connect(device);
   }
 
-  /** A module is code, so a server on another machine, which may be hostile, never chooses one. */
+  /** A module is code, so the front, which may be hostile, never chooses one. */
   #deviceOf({ device }: RunRequest): Device {
-    const given = (): Device[] => (device?.settings === undefined ? [] : [JSON.parse(device.settings)]);
-    const devices = this.#options.machine?.devices ?? given();
+    const { devices = [], machine } = this.#options;
     const found = devices.find(({ name, account }) => name === device?.name && account === device.account);
-    if (found !== undefined) return found;
-    throw new HsmError('device', 'the setting devices of its machine has no such device for this account');
+    if (found === undefined)
+      throw new HsmError('device', 'the setting devices of its machine has no such device for this account');
+    if (machine === undefined && device?.digest !== deviceDigest(found))
+      throw new HsmError('device', 'the custodians have not approved its entry in the setting devices');
+    return found;
   }
 
   #require(hsmId: string): HostedHsm {
@@ -216,6 +219,9 @@ export class Host {
     if (running !== undefined) {
       if (request.clusterId !== running.request.clusterId)
         throw new HsmError('refused', `${request.hsmId} belongs to another cluster`);
+      // The HSM would send the PIN of its device to the other one.
+      if (request.device?.name !== running.request.device?.name)
+        throw new HsmError('refused', `${request.hsmId} has another device`);
       running.request = request;
       // The members in the request may have changed, and the host acts on them with the next status.
       running.checkHealth();

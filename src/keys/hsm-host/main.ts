@@ -1,19 +1,19 @@
 /**
  * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox
- * forbids, and passes them the descriptors and sockets. It holds no key. Its argument is the data folder. On
- * a machine of its own, the variable MACHINE has its settings as JSON.
+ * forbids, and passes them the descriptors and sockets. It holds no key. Its argument is the data folder.
+ * The variable SETTINGS has its devices as JSON, and on a machine of its own also that machine's settings.
  */
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../base/wire/parent.ts';
 import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import { Host, type OwnMachine } from './host.ts';
+import { Host, type HostOptions } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 exitWithParent();
 const log = createLog('hsm-host');
 const [, , data = ''] = process.argv;
-const { MACHINE } = process.env;
+const { SETTINGS = '{}' } = process.env;
 const host = open();
 
 process.on('message', (message: ToHsmHost, handle: unknown) => {
@@ -47,7 +47,7 @@ function open(): Host {
   try {
     return new Host({
       data,
-      ...(MACHINE !== undefined && { machine: JSON.parse(MACHINE) as OwnMachine }),
+      ...(JSON.parse(SETTINGS) as Pick<HostOptions, 'machine' | 'devices'>),
       log,
       requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
     });

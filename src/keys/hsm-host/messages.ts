@@ -113,9 +113,8 @@ export const toHost = {
    * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new
    *   ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
-   * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON
-   *   of its entry in the server's setting `devices`. A host on another machine ignores that, and has its own
-   *   setting.
+   * - `device`: the device that holds the cluster's keys, and the cluster's account. The host finds it in its
+   *   own setting `devices`. `digest` is only for the server's own host: see `deviceDigest`.
    * - `limit`: present if the account has a storage limit. The HSM's files grow only by a daily allowance
    *   while that `isReached`. With `isShare`, so do they while the account's HSMs exceed the default share of
    *   this host's disk.
@@ -137,7 +136,7 @@ export const toHost = {
       clientNetworks: list(network),
       backupId: id('backup', true),
       clusterCertificate: text,
-      device: optional(struct({ name: text, account: text, settings: optional(text) })),
+      device: optional(struct({ name: text, account: text, digest: optional(text) })),
       limit: optional(struct({ account: text, isReached: flag, isShare: flag })),
     }),
     empty,

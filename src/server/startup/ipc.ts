@@ -139,18 +139,23 @@ export interface SupervisorChannel {
   stopped(problem: string | undefined): Promise<void>;
 }
 
+/** Addresses are printed in lines that the operator pastes into a shell. */
+const isAddress = (value: unknown): boolean =>
+  typeof value === 'string' && /^https?:\/\/[^\s\p{C}"'`\\;&|<>()$]+$/u.test(value);
+
 /** Whether an IPC message has a known type and the fields that its type requires. */
 export function isFromFront(message: unknown): message is FromFront {
   const {
     type,
     lane,
     endpoint,
+    consoleUrl,
     message: text,
     problem,
     request,
     counts,
   } = Object(message) as Record<string, unknown>;
-  if (type === 'ready') return typeof endpoint === 'string';
+  if (type === 'ready') return isAddress(endpoint) && (consoleUrl === undefined || isAddress(consoleUrl));
   if (type === 'seal') return request instanceof Object;
   if (type === 'drill') return counts instanceof Object;
   if (type === 'stopped') return typeof problem === 'string';

@@ -47,7 +47,8 @@ function requireReadable(path: string, data: string): void {
   const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
   if (owner === undefined || owner.uid === 0) return;
   const { uid, gid } = owner;
-  if (spawnSync(process.execPath, ['--eval', READ_AS_USER, `${uid}`, `${gid}`, path]).status === 0) return;
+  const args = ['--disable-sigusr1', '--eval', READ_AS_USER, `${uid}`, `${gid}`, path];
+  if (spawnSync(process.execPath, args).status === 0) return;
   throw new Error(
     `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
   );

@@ -64,7 +64,8 @@ export async function serveHsms(
   const host: HostProcess = new HostProcess({
     data,
     sealKeys,
-    machine: { id, address: settings.listen.host, devices: settings.devices, backupTarget },
+    machine: { id, address: settings.listen.host, backupTarget },
+    devices: settings.devices,
     onPair: (pair) => listener.join(pair),
     onFatal: (refusal) => void stop({ exitCode: 1, refusal }),
     log,

@@ -114,6 +114,7 @@ export async function serve(
       front: frontProgram({ ...settings, ...place }),
       data: place.data,
       seal,
+      devices: settings.devices,
       volumeListen: volumeAddress(settings),
       drainMs: settings.drainTimeout * 1000,
       ...(settings.backup !== null && { backupMs: settings.backupStopTimeout * 1000 }),

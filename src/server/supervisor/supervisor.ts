@@ -16,7 +16,7 @@ import { killHung, type Liveness, type LivenessTimes } from '../../base/processe
 import type { JsonObject } from '../../base/text/json.ts';
 import { createLog, type Log } from '../../base/wire/process-log.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
-import { HostProcess } from '../../keys/hsm-host/host-process.ts';
+import { HostProcess, type HostProcessOptions } from '../../keys/hsm-host/host-process.ts';
 import type { ServerSeal } from '../../keys/seal/server-seal.ts';
 import type { SealRequest } from '../../keys/seal/state.ts';
 import { VolumeProcess, type VolumeProcessOptions } from '../../keys/volume-host/host-process.ts';
@@ -40,6 +40,8 @@ export interface SupervisorOptions {
   readonly data: string;
   /** The address for NBD clients. Default: any free port on loopback. */
   readonly volumeListen?: VolumeProcessOptions['listen'];
+  /** The setting `devices`, for the host of the HSMs. */
+  readonly devices?: HostProcessOptions['devices'];
   /** It MUST be open. */
   readonly seal: ServerSeal;
   /** Other supervisors use the same seal, so it must not change. */
@@ -148,6 +150,7 @@ class Running implements Supervisor {
     this.#engines = this.#startEngines();
     this.#hsms = new HostProcess({
       data: options.data,
+      devices: options.devices,
       sealKeys: () => options.seal.keys(),
       onPair: (socket) => this.#sendToFront({ type: 'hsm-host' }, socket),
       onFatal: (message) => this.#fail(message),

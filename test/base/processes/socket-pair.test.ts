@@ -1,56 +1,32 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 
-test('concurrent pairs are connected correctly, keep early data, and leave no file', async () => {
-  const temporary = process.env.TMPDIR;
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-test-'));
-  process.env.TMPDIR = folder;
-  try {
-    const pairs = await Promise.all(Array.from({ length: 8 }, makePair));
-    for (const [index, [near]] of pairs.entries()) near.write(`to ${index}`);
-    await sleep(20);
-    for (const [index, [near, far]] of pairs.entries()) {
-      far.resume();
-      const [chunk] = (await once(far, 'data')) as [Buffer];
-      assert.equal(chunk.toString(), `to ${index}`);
-      near.destroy();
-      far.destroy();
-    }
-    assert.deepEqual(readdirSync(folder), []);
-  } finally {
-    if (temporary === undefined) delete process.env.TMPDIR;
-    else process.env.TMPDIR = temporary;
-    rmSync(folder, { recursive: true });
+test('concurrent pairs are connected correctly, and keep early data', async () => {
+  const pairs = await Promise.all(Array.from({ length: 8 }, makePair));
+  for (const [index, [near]] of pairs.entries()) await new Promise((done) => near.write(`to ${index}`, done));
+  for (const [index, [near, far]] of pairs.entries()) {
+    const [chunk] = (await once(far.resume(), 'data')) as [Buffer];
+    assert.equal(chunk.toString(), `to ${index}`);
+    near.destroy();
+    far.destroy();
   }
 });
 
-test('a temporary folder with a long name works', async () => {
-  const temporary = process.env.TMPDIR;
-  process.env.TMPDIR = join(tmpdir(), 'x'.repeat(120));
-  try {
-    for (const end of await makePair()) end.destroy();
-  } finally {
-    if (temporary === undefined) delete process.env.TMPDIR;
-    else process.env.TMPDIR = temporary;
-  }
-});
-
-test('a temporary folder that cannot be written is named', async () => {
-  const temporary = process.env.TMPDIR;
-  process.env.TMPDIR = '/no-such-folder';
-  try {
-    await assert.rejects(makePair(), /TMPDIR names \/no-such-folder, which is not a writable folder/);
-  } finally {
-    if (temporary === undefined) delete process.env.TMPDIR;
-    else process.env.TMPDIR = temporary;
-  }
+test('this process reads nothing from an end that it passes on, and the child inherits no other', async () => {
+  const [given, kept] = await makePair();
+  await new Promise((done) => kept.write('secret', done));
+  await setImmediate();
+  await setImmediate();
+  const child = spawn('/bin/cat', [], { stdio: [given, 'pipe', 'inherit'] });
+  given.destroy();
+  // The child's input ends only if it has no copy of this end.
+  kept.destroy();
+  assert.equal(await text(child.stdout), 'secret');
 });
 
 test('sending many sockets to a child leaks no listeners', async () => {

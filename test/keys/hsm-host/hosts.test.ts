@@ -38,7 +38,7 @@ const backupId = 'backup-aaaaaaaaaaa';
 function startHost(t: TestContext, id = 'm') {
   const data = mkdtempSync(join(tmpdir(), 'lockholm-hosts-'));
   t.after(() => rmSync(data, { recursive: true }));
-  const machine = { id, address: '127.0.0.1', devices: [] };
+  const machine = { id, address: '127.0.0.1' };
   const host = new Host({ data, machine, log: () => undefined, requestSecret: () => undefined });
   t.after(() => host.stop());
   const file = join(data, 'hsm-backups', backupId);

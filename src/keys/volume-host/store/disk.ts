@@ -2,6 +2,7 @@
 import { closeSync, constants, fdatasync, fstatSync, openSync, read, readSync, writeSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
+import { loadFfi } from '../../../base/ffi.ts';
 import { freeSpace, spaceForContent } from '../../../base/files/disk-space.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 
@@ -71,19 +72,6 @@ const fileOf = (fd: number): DiskFile => ({
   },
   close: () => closeSync(fd),
 });
-
-/**
- * Returns `node:ffi`, without the warning that it is experimental: a restore would print it to the operator.
- */
-function loadFfi() {
-  const { emitWarning } = process;
-  process.emitWarning = () => undefined;
-  try {
-    return process.getBuiltinModule('node:ffi');
-  } finally {
-    process.emitWarning = emitWarning;
-  }
-}
 
 /** FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE in fallocate(2). */
 const PUNCH_HOLE = 3;

@@ -112,7 +112,7 @@ test('the operator’s hosts report their disks, but not those of 0.3.0 or of te
   const data = await temporaryFolder(t);
   mkdirSync(join(data, 'images'));
   const backupTarget = { kind: 'folder', folder: join(data, 'images') } as const;
-  const machine = { id: 'machine', address: '127.0.0.1', devices: [], backupTarget };
+  const machine = { id: 'machine', address: '127.0.0.1', backupTarget };
   const host = new Host({ data, machine, log: ignore, requestSecret: ignore });
   async function hsmClient(name: string, version: number, options = {}) {
     const client = new HostClient({ requestPair: ignore, machine: name, ...options });

@@ -1,6 +1,7 @@
 /** Clusters whose keys are in a device: docs/operate/devices.md. */
 import { DEVICE_NAME, DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import type { Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import { deviceDigest } from '../../../../keys/hsm-host/devices.ts';
 import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
 import type { BackupRecord } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -32,12 +33,12 @@ export function chosenDevice(
   return name;
 }
 
-/** Returns what the host needs to know about the cluster's device. Settings never go to another machine. */
+/** Returns what the host needs to know about the cluster's device. Another machine has its own entries. */
 export function deviceRequest(
   { device: name, account, elsewhere }: ClusterRecord,
   parts: CloudHsm,
 ): RunRequest['device'] {
   if (name === undefined) return undefined;
   const found = elsewhere === undefined ? findDevice(name, account, parts) : undefined;
-  return { name, account, settings: found && JSON.stringify(found) };
+  return { name, account, digest: found && deviceDigest(found) };
 }
