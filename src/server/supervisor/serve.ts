@@ -124,6 +124,7 @@ export async function serve(
       front: frontProgram({ ...settings, ...place }, plan),
       data: place.data,
       seal,
+      devices: settings.devices,
       volumeListen: volumeAddress(settings),
       drainMs: settings.drainTimeout * 1000,
       ...(settings.backup !== null && { backupMs: settings.backupStopTimeout * 1000 }),
