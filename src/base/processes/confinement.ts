@@ -60,7 +60,7 @@ export interface NodeProgram {
   readonly stdout: 'inherit' | 'ignore';
 }
 
-/** Starts a program with an IPC channel on descriptor 3. Without a plan, or outside Linux, it is not confined. */
+/** Starts a program with an IPC channel. Without a plan, or outside Linux, it is not confined. */
 export function spawnConfined(
   plan: LaunchPlan | undefined,
   { flags, argv, env, stdout }: NodeProgram,

@@ -13,7 +13,7 @@ import { openRules } from './ruleset.ts';
 
 const CHANNEL_FD = 3;
 
-/** Uses the rights of Landlock up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
+/** Uses Landlock's rights up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
 export async function launch(abi = landlockAbi()): Promise<void> {
   const { [PLAN_VARIABLE]: plan = '', ...env } = process.env;
   const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);

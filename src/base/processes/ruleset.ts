@@ -106,7 +106,7 @@ function openRule({ path, access, isFolder }: Found): readonly Rule[] {
   }
 }
 
-/** Returns the rules, the files that the plan's secrets stand for, and the paths of the needs that have a rule. */
+/** Returns the rules, the files that the plan's secrets stand for, and the paths of needs with a rule. */
 export async function openRules(plan: LaunchPlan) {
   const foundSecrets = await Promise.all(plan.secrets.map((path) => orElse(findSecrets(path), [])));
   const secrets = [...new Set(foundSecrets.flat())];

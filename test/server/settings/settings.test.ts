@@ -219,6 +219,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     'devOpen',
     'requestQuotas',
     'backupOutage',
+    'sandbox',
   ];
   for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);

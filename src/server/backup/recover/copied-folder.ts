@@ -41,7 +41,7 @@ async function hasOriginal(
   const own = await stat(storePath(data), { bigint: true });
   const other = await stat(storePath(folder), { bigint: true });
   if (own.dev === other.dev && own.ino === other.ino) return false;
-  // The sandbox shows only the file's age. A server that was set up there after a move is newer than the point.
+  // The sandbox shows only the file's age. A server set up there after a move is newer than the point.
   if (await isRefusedBySandbox(nodePath(folder))) return (await stat(nodePath(folder))).mtimeMs <= pointTime;
   return (await readFile(nodePath(folder), 'utf8')).trim() === writer;
 }
