@@ -4,7 +4,8 @@
  * The seal has the root key, without which no stored key can be opened. Each of its slots is one way to open
  * it: a file, a program, or a quorum of custodians. A bad change could lock the operator out for good, so it
  * takes two calls. `prepare` builds the new seal in memory, and `apply` replaces the file, unless that was
- * changed from outside. Both need a permit (permit.ts). A rotation keeps the earlier seal in a file of its own, for older backups.
+ * changed from outside. Both need a permit (permit.ts). A rotation keeps the earlier seal in a file
+ * of its own, for older backups.
  */
 
 import { existsSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';

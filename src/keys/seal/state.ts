@@ -68,8 +68,8 @@ export type SealChange =
 /**
  * - `check`: runs the program of each slot, and records its problem.
  * - `prepare`: builds the changed seal and proves that it opens, but writes nothing. It needs a permit.
- * - `apply`: spends the permit, and writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
- *   A node only writes `Next`, and keeps running with its seal.
+ * - `apply`: spends the permit, and writes the prepared seal. After a rotation, the supervisor restarts the
+ *   front and the engines. A node only writes `Next`, and keeps running with its seal.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
 export type SealRequest =

@@ -9,14 +9,15 @@ const block = (setting: string) => ({ PublicAccessBlockConfiguration: { [setting
 async function findingsOf(answers: Answers): Promise<readonly string[]> {
   const Policy = JSON.stringify({ Statement: [allow, { ...allow, Principal: { AWS: OTHER } }] });
   const { findings } = await reportWith({ 's3:GetBucketPolicy': { Policy }, ...answers });
-  return findings.filter(({ arn }) => arn === 'arn:aws:s3:::example-logs').map(({ kind }) => kind);
+  const ofBucket = findings.filter(({ arn }) => arn === 'arn:aws:s3:::example-logs');
+  return ofBucket.map(({ kind }) => kind).sort();
 }
 
 test("a bucket's or its account's block closes a public policy, also to the accounts that it names", async () => {
   for (const call of ['s3:GetPublicAccessBlock', 's3control:GetPublicAccessBlock']) {
     assert.deepEqual(await findingsOf({ [call]: block('RestrictPublicBuckets') }), []);
     for (const answer of [block('IgnorePublicAcls'), () => refuse()])
-      assert.deepEqual(await findingsOf({ [call]: answer }), ['public', 'other-accounts']);
+      assert.deepEqual(await findingsOf({ [call]: answer }), ['other-accounts', 'public']);
   }
 });
 

@@ -45,8 +45,13 @@ async function stretched(act: () => Promise<unknown>): Promise<number> {
   return count;
 }
 
-async function local(): Promise<LocalHsm> {
+async function local(t: TestContext): Promise<LocalHsm> {
   const made = await new LocalHsm({ folder: join(root, randomBytes(4).toString('hex')) }).start();
+  t.after(() => {
+    // Otherwise the HSM would verify its closed files a minute later.
+    made.machine.stop();
+    made.drop();
+  });
   await made.activate();
   return made;
 }
@@ -66,7 +71,7 @@ const enters = (users: Users, source: string): Promise<string> =>
   refusal(users.authenticate('admin', 'admin-password', from(source)));
 
 test('wrong passwords delay only logins from the same address', async (t) => {
-  const made = await local();
+  const made = await local(t);
   stopClock(t);
   const { users, hsm: unlocked } = made.machine.unlocked;
   const answers: string[][] = [];
@@ -89,11 +94,10 @@ test('wrong passwords delay only logins from the same address', async (t) => {
 
   const written = (made.machine.audit?.read(1, 500) ?? []).map((line) => readAuditLine(line));
   assert.equal(written.filter((entry) => entry?.result === 'wrong-credential').length, 1);
-  made.drop();
 });
 
 test('all unknown addresses share a limit, which does not apply to known ones', async (t) => {
-  const made = await local();
+  const made = await local(t);
   stopClock(t);
   const { users } = made.machine.unlocked;
   assert.equal(await enters(users, 'known'), 'done');
@@ -103,15 +107,13 @@ test('all unknown addresses share a limit, which does not apply to known ones', 
   assert.ok(work < 200, `${work} passwords were checked`);
   assert.equal(await enters(users, 'new'), 'too-many-tries');
   assert.equal(await enters(users, 'known'), 'done');
-  made.drop();
 });
 
-test('parallel logins with correct passwords all succeed', async () => {
-  const made = await local();
+test('parallel logins with correct passwords all succeed', async (t) => {
+  const made = await local(t);
   const { users } = made.machine.unlocked;
   const outcomes = await Promise.all(Array.from({ length: 30 }, () => enters(users, 'one')));
   assert.ok(outcomes.every((outcome) => outcome === 'done'));
-  made.drop();
 });
 
 test('a thousand idle connections do not prevent a login', async () => {
