@@ -98,7 +98,10 @@ test('every source of credentials uses the proxy and the CA bundle', async () =>
   assert.equal(await signIn({ ...trusting, ...container }), 'CONTAINER');
   for (const profile of ['container', 'onward'])
     assert.equal(await signIn({ ...trusting, ...container }, profile), 'ROLE');
-  await assert.rejects(signIn({ ...trusting, ...container }, 'onward', async () => 'wrong'), /Signing in to AWS failed/);
+  await assert.rejects(
+    signIn({ ...trusting, ...container }, 'onward', async () => 'wrong'),
+    /Signing in to AWS failed/,
+  );
   await assert.rejects(signIn({ ...trusting, ...container, AWS_PROFILE: 'misspelt' }), /no profile misspelt/);
 });
 
