@@ -18,8 +18,8 @@ import { startRunning } from '../../server/custody/running.ts';
 import { approvedRequest, establishCustodians, runFile, signedBy } from '../../support/custodians.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { root } from '../clients/environment.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
+import { root } from '../clients/environment.ts';
 
 allowLoneSnapshots();
 
