@@ -10,16 +10,18 @@ RUN npm run package -- --compression 0 \
  && rm -rf release node_modules console/node_modules /root/.npm
 
 FROM docker.io/library/debian:trixie-slim
+# The home folder is not /data, because commands and shells obey its files, and the confined front can write there.
 # A new named volume takes the owner and mode of the folder on which it is mounted.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends libatomic1 \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 4566 lockholm \
- && useradd --uid 4566 --gid 4566 --home-dir /data --no-create-home --shell /usr/sbin/nologin lockholm \
+ && useradd --uid 4566 --gid 4566 --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin lockholm \
  && install -d -o lockholm -g lockholm -m 700 /data /seal /backup
 COPY --from=build /lockholm /opt/lockholm
 ENV PATH=/opt/lockholm/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV LOCKHOLM_DATA=/data
+ENV XDG_STATE_HOME=/data/.local/state
 ENV LOCKHOLM_LISTEN=0.0.0.0:4566
 USER 4566:4566
 VOLUME /data

@@ -2,7 +2,7 @@
  * Starts a process in the kernel's sandbox: docs/internals/decisions/confinement.md. The parent describes
  * what the process needs, and launch.ts turns that into rules.
  */
-import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process';
 import { programFile } from '../program-file.ts';
 
 /**
@@ -47,6 +47,8 @@ export interface Confinement {
   readonly refused: readonly string[];
 }
 
+export const UNCONFINED: Confinement = { abi: 0, readable: [], writable: [], refused: [] };
+
 /** The variables that carry the plan to the launcher, and its result to the program. */
 export const PLAN_VARIABLE = 'LOCKHOLM_LAUNCH';
 export const RESULT_VARIABLE = 'LOCKHOLM_CONFINEMENT';
@@ -60,6 +62,9 @@ export interface NodeProgram {
   readonly stdout: 'inherit' | 'ignore';
 }
 
+/** Set once a filter of system calls is known to kill a process that asks for Landlock, as systemd's can. */
+let isLandlockFatal = false;
+
 /** Starts a program with an IPC channel. Without a plan, or outside Linux, it is not confined. */
 export function spawnConfined(
   plan: LaunchPlan | undefined,
@@ -69,8 +74,17 @@ export function spawnConfined(
   const stdio: SpawnOptions['stdio'] = ['ignore', stdout, 'inherit', 'ipc'];
   if (plan === undefined || process.platform !== 'linux')
     return spawn(process.execPath, [...flags, ...argv], { env, stdio });
+  if (isLandlockFatal) {
+    const unconfined = { ...env, [RESULT_VARIABLE]: JSON.stringify(UNCONFINED) };
+    return spawn(process.execPath, [...flags, ...argv], { env: unconfined, stdio });
+  }
   // If the launcher opened the channel, it would consume the program's first messages. Node appends its own
   // NODE_CHANNEL_FD to the environment, and getenv(3) returns the first, so this empty one hides the channel.
   const launcherEnv = { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) };
-  return spawn(process.execPath, [...flags, launcher, ...argv], { env: launcherEnv, stdio });
+  const child = spawn(process.execPath, [...flags, launcher, ...argv], { env: launcherEnv, stdio });
+  return child.once('exit', (_code, signal) => {
+    // A hostile program can send itself this signal, so only a launcher without a program is believed.
+    if (signal === 'SIGSYS')
+      isLandlockFatal = spawnSync(process.execPath, [...flags, launcher], { env }).signal === 'SIGSYS';
+  });
 }

@@ -7,7 +7,13 @@ import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
 import { withoutWarnings } from '../ffi.ts';
-import { type Confinement, type LaunchPlan, PLAN_VARIABLE, RESULT_VARIABLE } from './confinement.ts';
+import {
+  type Confinement,
+  type LaunchPlan,
+  PLAN_VARIABLE,
+  RESULT_VARIABLE,
+  UNCONFINED,
+} from './confinement.ts';
 import { keepAcrossExec, landlockAbi, restrictThread } from './landlock.ts';
 import { openRules } from './ruleset.ts';
 
@@ -15,7 +21,9 @@ const CHANNEL_FD = 3;
 
 /** Uses Landlock's rights up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
 export async function launch(abi = landlockAbi()): Promise<void> {
-  const { [PLAN_VARIABLE]: plan = '', ...env } = process.env;
+  const { [PLAN_VARIABLE]: plan, ...env } = process.env;
+  // The parent only wants to see whether this process survives asking for the ABI.
+  if (plan === undefined) return;
   const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);
   keepAcrossExec(CHANNEL_FD);
   withoutWarnings(() =>
@@ -26,8 +34,6 @@ export async function launch(abi = landlockAbi()): Promise<void> {
     }),
   );
 }
-
-const UNCONFINED: Confinement = { abi: 0, readable: [], writable: [], refused: [] };
 
 async function confine(plan: LaunchPlan, abi: number): Promise<Confinement> {
   const { rules, secrets, granted } = await openRules(plan);

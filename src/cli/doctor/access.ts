@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
 import { listIfExists } from '../../base/files/missing-files.ts';
 import { Validity } from '../../base/files/trust/validity.ts';
+import { programFolder } from '../../base/program-file.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
 import { dateProblem } from '../../verify/approvals/actions.ts';
@@ -86,11 +87,13 @@ const dev: Check = (checkup) => {
 
 /** From this version on, Landlock keeps a process from the sockets of service managers. */
 const SOCKETS_ABI = 9;
-const SANDBOX_PAGE = 'less docs/operate/sandbox.md';
+const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/operate/sandbox.md'))}`;
 
 const sandbox: Check = (checkup) => {
   const { settings, status, manager, command, set } = checkup;
   const found = status?.Sandbox;
+  // The check `dev` reports a server for tests, which has no sandbox.
+  if (settings.dev || status?.Access?.Dev) return false;
   if (settings.sandbox === 'off' || found?.State === 'off')
     return problem('The sandbox is off, so a flaw in the server could reveal the seal.', set('sandbox=on'));
   if (found === undefined) return needsServer(checkup);

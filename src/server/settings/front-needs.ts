@@ -79,8 +79,8 @@ function databasePlaces(url: string): readonly Place[] {
   ];
 }
 
-/** The resolver's file is often a link into /run, where a service replaces it. */
-const RESOLVER: Need = { setting: 'DNS', path: '/etc/resolv.conf', access: 'file' };
+/** These are often links into /run, where a service replaces them. */
+const RESOLVER_FILES = ['/etc/resolv.conf', '/etc/hosts'];
 
 /** Returns what the front needs besides its program and the system's folders. */
 export function frontNeeds(settings: Settings): readonly Need[] {
@@ -92,6 +92,6 @@ export function frontNeeds(settings: Settings): readonly Need[] {
       return each === 'none' ? [] : each(settings).map(named(key));
     }),
     ...places('file', authorities && resolve(authorities)).map(named('NODE_EXTRA_CA_CERTS')),
-    RESOLVER,
+    ...places('file', ...RESOLVER_FILES).map(named('DNS')),
   ];
 }
