@@ -86,6 +86,8 @@ export const unlockName = (cluster: string): string => `unlock:${cluster}`;
 export const recoveryKeyName = (cluster: string, host: string): string =>
   `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
+/** The approvals that an export from a cluster with a quorum needs. Each administrator has a share. */
+export const approvalName = (cluster: string): string => `hsm-approval:${cluster}`;
 /**
  * The files with a cluster's unlock code and administrator's password, and the copies that may outlast them.
  */

@@ -1,5 +1,6 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
+import { QUORUM_TAG } from '../../../src/base/aws/quorum-tag.ts';
 import { type Cluster, cloudhsm, type Hsm } from '../api/cloudhsm.ts';
 import { quote } from '../api/command.ts';
 import { asList, type List, useCall, useList, usePolling } from '../api/queries.ts';
@@ -21,6 +22,11 @@ const isBusy = (cluster: Cluster): boolean =>
   [cluster, ...(cluster.Hsms ?? [])].some((each) => isChanging(each.State));
 const membersOf = ({ Hsms = [] }: Cluster): string =>
   `${Hsms.filter((hsm) => hsm.State === 'ACTIVE').length} of ${Hsms.length} active`;
+
+function quorumOf({ TagList = [] }: Cluster): string {
+  const size = TagList.find(({ Key }) => Key === QUORUM_TAG)?.Value;
+  return size === undefined ? 'None' : `${size} administrators must approve an export`;
+}
 
 const stateColumn: Column<Cluster | Hsm> = {
   header: 'State',
@@ -114,6 +120,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
           State: <State value={cluster.State} />,
           Problem: cluster.StateMessage,
           HSMs: membersOf(cluster),
+          Quorum: quorumOf(cluster),
           Created: <Time value={cluster.CreateTimestamp} />,
           'Backups are kept for': `${cluster.BackupRetentionPolicy?.Value} days`,
           'Restored from': cluster.SourceBackupId,

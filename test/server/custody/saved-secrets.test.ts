@@ -9,10 +9,8 @@ import { overviewText } from '../../../src/cli/custody/overview-text.ts';
 import { locateThisMachine } from '../../../src/cli/key-store/secrets-location.ts';
 import { Clusters } from '../../../src/server/custody/collect/clusters.ts';
 import { findingsOf } from '../../../src/server/custody/report/findings.ts';
-import {
-  recordSecretsTag,
-  type SecretsHistory,
-} from '../../../src/server/services/cloudhsm/saved-secrets.ts';
+import type { ClusterRecord, SecretsHistory } from '../../../src/server/services/cloudhsm/cluster.ts';
+import { recordSecretsTag } from '../../../src/server/services/cloudhsm/saved-secrets.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { declare, HOST, machine, reporterOf } from './collected.ts';
@@ -127,7 +125,8 @@ test('a restored cluster has the secrets of its deleted source, and can record t
 });
 
 test('the tag keeps its history in order if the clock is set back, and refuses unknown values', () => {
-  const set = (Value: string) => recordSecretsTag([{ Key: SECRETS_TAG, Value }], 1, { elsewhere: 5 });
+  const cluster = { secretsOn: { elsewhere: 5 } } as ClusterRecord;
+  const set = (Value: string) => recordSecretsTag([{ Key: SECRETS_TAG, Value }], 1, cluster);
   assert.deepEqual(set('server'), { secretsOn: { elsewhere: 5, server: 6 } });
   assert.throws(() => set('Server'), /must be one of/);
 });

@@ -22,7 +22,7 @@ import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-
 import { ratingOf } from '../rate/rating.ts';
 import { joinWords } from '../words/party-names.ts';
 import type { CollectedEvidence } from './evidence.ts';
-import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, type Situation } from './remedies.ts';
+import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, requireQuorum, type Situation } from './remedies.ts';
 
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */
@@ -61,21 +61,26 @@ const MAX_CUTS = 16;
 const MOVE_PROVIDERS_DATA =
   'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
 
-/** Returns undefined if the actor is yours, or if no change raises its level. */
+/**
+ * Returns undefined if no change raises the actor's level. Your own policies decide about your own people, so
+ * the only advice about them is a quorum, which no policy can replace.
+ */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
   const { found, collected, level, actors, ladder } = asked;
-  if (level === 'no' || actors.some((actor) => groupOfActor(ladder.judged, actor) === 'yours'))
-    return undefined;
+  const isYours = actors.some((actor) => groupOfActor(ladder.judged, actor) === 'yours');
+  if (level === 'no' || (isYours && level !== 'for-ever')) return undefined;
   const request = { ...asked, collectedAfter: new Map([['', collected]]) };
   // In a tenant's view, any path from another account leaves the answer unknown.
-  const cuts = await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
-  const inPlace = [...remediesInPlace(request), ...cuts];
+  const cuts = isYours ? [] : await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
+  // A quorum changes only who can take the key.
+  const quorum = level === 'for-ever' ? requireQuorum(request) : [];
+  const inPlace = [...quorum, ...(isYours ? [] : remediesInPlace(request)), ...cuts];
   // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
   const trials = [
     { above: level, way: undefined },
-    ...levelsToExceed(asked).flatMap((above) => ways.map((way) => ({ above, way }))),
+    ...(isYours ? [] : levelsToExceed(asked)).flatMap((above) => ways.map((way) => ({ above, way }))),
   ];
   for (const { above, way } of trials) {
     const smallest = await smallestOf(

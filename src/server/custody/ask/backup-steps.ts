@@ -26,6 +26,8 @@ const ERASE_BUCKET = [
   'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
 ];
 
+export const ERASE_REPLACED = 'Erase the folder "replaced" in the data folder.';
+
 const OUTLAST_HISTORY = [
   'lockholm custody declare --database-days DAYS',
   'Wait for that many days, after which the database and its backups must keep no deleted row.',
@@ -48,7 +50,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA)
-      ? ['Erase the folder "replaced" in the data folder.']
+      ? [ERASE_REPLACED]
       : []),
     // A new backup comes first, so that the data is never without one.
     ...(loneSnapshots.length > 0 && repositories.length === 0 ? ['lockholm backup create NEW_FOLDER'] : []),
@@ -60,6 +62,10 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
 }
 
+/** Returns when a backup no longer has what it could copy until `lastStored`, if its retention sees to that. */
+export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
+  backup.kind === 'repository' && isPruned(backup, now) ? expiryOf(backup, lastStored) : undefined;
+
 /** A state stays until the next daily snapshot is older than the retention. */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
 
@@ -67,15 +73,15 @@ const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (da
 const isPruned = (repository: KnownBackup, now: number): boolean =>
   repository.days !== undefined && expiryOf(repository, repository.created) >= now;
 
-const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
+export const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
 
 const waitingStep = (date: string, hasLeft: boolean): string =>
   `Wait until ${date} (UTC). The last backup with the old ciphertext expires by then${hasLeft ? '' : ', if you finish the other steps now'}.`;
 
-const stalledStep = ({ id, created }: KnownBackup): string =>
+export const stalledStep = ({ id, created }: KnownBackup): string =>
   `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again (see lockholm status), or delete it if it is no longer written.`;
 
-const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
+export const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
   where === 'moved'
     ? [`Destroy every copy of backup ${id}.`, `lockholm backup delete ${quoteForShell(id)} --gone`]
     : [`lockholm backup delete ${quoteForShell(id)} --yes`];

@@ -12,7 +12,7 @@ import type { ReporterParts } from '../model/parts.ts';
 import type { Evidence } from '../rate/ladder.ts';
 import { factsOnOwnServer } from '../suppose/own-server.ts';
 import { factsWhileStopped } from '../suppose/stopped-server.ts';
-import { heldByTenant, isWithdrawn, NEW_MATERIAL, supposeHsms, supposeImported } from '../suppose/what-if.ts';
+import { heldByTenant, isWithdrawn, NEW_MATERIAL, supposeHsms, supposeImported, supposeQuorum } from '../suppose/what-if.ts';
 import { collectWithCopies } from './made-copies.ts';
 
 export interface CollectedEvidence extends Collected, Evidence {
@@ -28,7 +28,8 @@ export async function collectEvidence(
   cuts?: Cuts,
 ): Promise<CollectedEvidence> {
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
-    const collector = shared.withHsms(supposeHsms(sources.hsm, sources.now, stores));
+    const hsms = supposeHsms(sources.hsm, sources.now, stores);
+    const collector = shared.withHsms(subject.supposed?.hasQuorum ? supposeQuorum(hsms) : hsms);
     const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);
       await sources.admit?.(each, collected);

@@ -135,6 +135,7 @@ const secrets = new Map([
   ['unlock', 'the unlock code'],
   ['storage-key', 'the storage key'],
   ['hsm-administrator', 'an HSM password'],
+  ['hsm-approval', 'the approvals of a quorum'],
   ['crypto-user', 'an HSM password'],
   ['kmsuser', 'the key store’s password'],
   ['device-pin', 'the device’s PIN'],

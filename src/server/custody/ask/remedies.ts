@@ -28,6 +28,7 @@ import { type Way, wayNamed, ways } from '../suppose/ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
 import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
+import { quorumAdvice } from './quorum-advice.ts';
 import { closeSeal } from './seal-remedy.ts';
 
 export interface Remedy {
@@ -161,6 +162,13 @@ function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
       changeFacts: (all) => [...all, ...withBasis(assumed('the question'), { fact: 'tls', process: FRONT })],
     },
   ];
+}
+
+/** Returns the remedy after which no one user or administrator of the HSMs can export the key. */
+export function requireQuorum({ collected }: Situation): readonly Remedy[] {
+  const advice = quorumAdvice(collected);
+  const changeSubject = (found: FoundSubject) => ({ ...found, supposed: { ...found.supposed, hasQuorum: true } });
+  return advice ? [{ ...advice, changeSubject }] : [];
 }
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {

@@ -63,6 +63,7 @@ import type {
   UnreachableClusters,
 } from './hsm-facts.ts';
 import { mayHold, sharingOf } from './hsm-sharing.ts';
+import { quorumOfFamily } from './quorum-gaps.ts';
 import type { KnownBackup, Machine } from './sources.ts';
 import { claimedMachines } from './tenant-machines.ts';
 
@@ -72,6 +73,8 @@ export interface ClusterParts {
   /** Returns the state that an HSM last reported, or undefined if it is unknown. */
   readonly stateOf: (hsmId: string) => HsmState | undefined;
   readonly isUnattended: (hsmId: string) => boolean;
+  /** Returns the change to the row that is due because an HSM reports less of a quorum, if any. */
+  readonly weakenQuorum?: (cluster: ClusterRecord) => Pick<ClusterRecord, 'quorum'> | undefined;
   readonly machine: () => Promise<Machine>;
   /** Returns the ids of the HSM backups that a server backup contains, even if the originals were deleted. */
   readonly copied: () => Promise<ReadonlySet<string>>;
@@ -134,12 +137,18 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
+    const quorum = material.storeId === undefined && quorumOfFamily({
+      clusters: related.map((row) => this.#asReported(row)),
+      backups: backups.filter((backup) => backup.family === own.family),
+      serverBackups,
+      now: this.#parts.now(),
+    });
     // An exported key outlasts the HSMs and their backups.
     const mayBeOutside =
       mayHaveUnknownExports && material.storeId === undefined && material.erased === undefined;
     return family
       .map((row): HsmCluster => {
-        const cluster = this.#withActualMode(row);
+        const cluster = this.#asReported(row);
         const isErased = isErasedInDevice || (cluster.id === own.id && material.erased !== undefined);
         const holders = [...cluster.hsms, ...(cluster.lost ?? [])].filter(
           (hsm) => !isErased || (!isErasedInDevice && missedErasure(hsm, material)),
@@ -173,6 +182,7 @@ export class Clusters implements HsmFacts {
                 : this.#closedSince(cluster, members, ownBackups),
           },
           extractable: material.storeId === undefined,
+          ...(quorum && { quorum }),
           mayHaveUnknownExports,
           store: store?.clusterId === cluster.id ? storeFacts(store, cluster) : undefined,
         };
@@ -258,11 +268,9 @@ export class Clusters implements HsmFacts {
     };
   }
 
-  /**
-   * Treats the cluster as unattended as soon as one of its HSMs is, because the row is updated slightly
-   * later.
-   */
-  #withActualMode(cluster: ClusterRecord): ClusterRecord {
+  /** Applies an unattended mode or a weaker quorum at once, because the row is updated slightly later. */
+  #asReported(row: ClusterRecord): ClusterRecord {
+    const cluster = { ...row, ...this.#parts.weakenQuorum?.(row) };
     const isUnattended = cluster.hsms.some(({ id }) => this.#parts.isUnattended(id));
     return isUnattended ? { ...cluster, start: 'unattended' } : cluster;
   }

@@ -47,6 +47,7 @@ import { objectKeyFacts } from './earlier-keys.ts';
 import { type AccessPeriod, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
+import { withDeclaredKeepers } from './hsm-quorum.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
 import { EVERY_CREDENTIAL, isUsable, useFacts } from './key-use.ts';
 import { machineFacts } from './machine.ts';
@@ -321,7 +322,7 @@ export class Collector {
             hsmExports.set(name.lineage, arrivedIn(keys, lineageExports));
             if (clusters !== undefined) known.add(name.lineage);
           }
-          holdings.push(...(clusters ?? []).map((cluster) => ({ key, material, cluster })));
+          holdings.push(...withDeclaredKeepers(clusters ?? [], this.#common.people).map((cluster) => ({ key, material, cluster })));
         }
     return { holdings, known, hsmExports };
   }

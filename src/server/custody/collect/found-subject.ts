@@ -34,6 +34,8 @@ export interface FoundSubject extends Question {
         /** Whether you have the only outside copy of a new key. */
         readonly hasSoleCopy?: boolean;
         readonly isOnOwnServer?: boolean;
+        /** Whether its HSMs have a quorum of administrators without a gap. */
+        readonly hasQuorum?: boolean;
       }
     | undefined;
 }

@@ -80,6 +80,49 @@ export interface ClaimedMachine {
   readonly formerProviders?: readonly MachineProvider[];
 }
 
+/** A backup that lacks the quorum, or that an unlock code other than the keeper's opens. */
+export interface EarlierBackup {
+  readonly id: string;
+  readonly region: string;
+  /** When it will be gone, or was, in milliseconds since the epoch. Undefined if it does not expire. */
+  readonly until: number | undefined;
+  /** Whether it is deleted, but a machine that cannot be reached still has its file. */
+  readonly isLeftOnMachine: boolean;
+}
+
+/** A reason why one person may still get at the keys of a cluster with a quorum, or a family without one. */
+export interface QuorumGap {
+  readonly kind:
+    | 'no quorum'
+    | 'unattended'
+    | 'given password'
+    | 'unlock code'
+    | 'declared keeper'
+    | 'device'
+    | 'shared'
+    | 'lost HSM'
+    | 'no HSMs';
+  readonly cluster: string;
+  readonly region: string;
+}
+
+/** The quorum of administrators in a family of clusters. It counts only if all three lists are empty. */
+export interface FamilyQuorum {
+  /** The smallest quorum among the clusters that have one, or 1 if none has. */
+  readonly size: number;
+  readonly gaps: readonly QuorumGap[];
+  readonly backups: readonly EarlierBackup[];
+  /** The ids of the server's backups that have an earlier backup or image. */
+  readonly serverBackups: readonly string[];
+  /**
+   * The last time at which an earlier backup of the HSMs exists, and at which the server's backup can copy
+   * one, in milliseconds since the epoch. They suppose that the gaps are closed now, and that backups which
+   * do not expire are deleted now.
+   */
+  readonly lastKept: number;
+  readonly lastCopied: number;
+}
+
 export interface HsmCluster {
   readonly id: string;
   /** `unattended`: the storage key of its HSMs is wrapped to their machine's seal too. */
@@ -118,6 +161,8 @@ export interface HsmCluster {
     | undefined;
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
+  /** Set for an extractable key. It is the same for all clusters of a family. */
+  readonly quorum?: FamilyQuorum;
   /**
    * Whether exports may be missing from the record. That happens if an HSM of the family was removed before
    * it reported them, or if a limit stopped the recording.

@@ -2,6 +2,8 @@
 import { enforced, withBasis } from '../../../custody/basis.ts';
 import type { Fact, PartyKind } from '../../../custody/facts.ts';
 import { administratorName, cryptoUserName, unlockName } from '../../../custody/names.ts';
+import type { HsmCluster } from './hsm-facts.ts';
+import { countedQuorum } from './hsm-quorum.ts';
 import { type People, tenantPartyFacts } from './people.ts';
 
 export interface HsmUsers {
@@ -20,7 +22,11 @@ export interface HsmUsers {
  * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later
  * imported elsewhere. The keys of a custom key store are never shared with crypto users.
  */
-export function hsmUsers(people: People, tenant: string, cluster: string, direct: boolean): HsmUsers {
+export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct: boolean): HsmUsers {
+  const { id: cluster } = of;
+  // A quorum counts only while the unlock code is with a keeper, for whom the tenant stands.
+  const isKept = (party: string, secret: string) =>
+    party === tenant || secret !== unlockName(cluster) || countedQuorum(of) === undefined;
   const kinds: readonly (readonly [PartyKind, ...string[]])[] = [
     ['hsm-administrator', unlockName(cluster), administratorName(cluster)],
     ['crypto-user', cryptoUserName(cluster)],
@@ -31,7 +37,7 @@ export function hsmUsers(people: People, tenant: string, cluster: string, direct
       ...[tenant, ...people.of(kind)].flatMap((party) =>
         withBasis(
           enforced('the HSMs, which know their users', cluster),
-          ...secrets.map((secret) => ({ fact: 'keeper', party, secret }) as const),
+          ...secrets.filter((secret) => isKept(party, secret)).map((secret) => ({ fact: 'keeper', party, secret }) as const),
         ),
       ),
     ]),

@@ -35,6 +35,7 @@ import {
 } from '../../../custody/names.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
 import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
+import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import { buildFacts, type People } from './people.ts';
@@ -103,6 +104,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...claimed,
     ...hosting.filter(({ fact }) => fact === 'party'),
     ...usersOf(context, holding).facts,
+    ...approvalFacts(context, cluster),
     ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
       fact: 'extractable',
       process: FRONT,
@@ -126,7 +128,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
 }
 
 const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMaterial): HsmUsers =>
-  hsmUsers(people, tenant, cluster.id, key.name === undefined || cluster.extractable);
+  hsmUsers(people, tenant, cluster, key.name === undefined || cluster.extractable);
 
 /**
  * The server cannot distinguish a software token from a hardware device. So it treats every device as files
@@ -308,7 +310,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
           for: 'use',
         }),
       ),
-      { fact: 'extractable', process, material: material.id, answer: cluster.extractable ? 'yes' : 'no' },
+      ...exportFacts(cluster, process, material.id),
     ),
   ];
 }

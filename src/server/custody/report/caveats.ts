@@ -8,6 +8,7 @@ import type { Actor } from '../../../custody/actors.ts';
 import { isSafe, type Level } from '../../../custody/levels.ts';
 import { SEAL_SERVICE } from '../../../custody/names.ts';
 import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { quorumCaveats, uncountedQuorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
@@ -20,20 +21,21 @@ import { ASSUMES } from './words.ts';
 
 /**
  * Returns the caveats of an answer at this level. A way to encrypt has no data yet, so it gets none about
- * orders.
+ * orders. A quorum decides between the two levels of "Yes", so those have its caveats too.
  */
 export const caveatsOf = (
   level: Level,
   { name }: FoundSubject,
   collected: Collected,
   { custodianContext }: Collector,
-): readonly string[] =>
-  isSafe(level)
+): readonly string[] => [
+  ...(level === 'for-ever' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
+  ...(isSafe(level)
     ? [
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
         ...subjectCaveats(collected),
       ]
-    : [];
+    : [])];
 
 /**
  * Returns the caveat of an answer about a thief. The server cannot see which other secrets are on its

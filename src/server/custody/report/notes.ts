@@ -15,6 +15,7 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
+import { quorumCaveats, quorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
@@ -34,7 +35,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
-        'Among them, a key that was generated as not extractable stays in the HSMs. The owner of any other can export it. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
+        'Among them, a key that was generated as not extractable stays in the HSMs. The owner of any other can export it, with the approvals of a quorum if one is set. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
         'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),
@@ -69,6 +70,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
+  ...(found.kind === 'hsm-cluster' ? quorumNotes(found.name, collected) : quorumCaveats(collected)),
   ...deviceNotes(collected),
   ...sharingNotes(collected),
   ...[...new Set(collected.holdings.flatMap(({ cluster }) => (cluster.hasFirstKey ? cluster.id : [])))].map(

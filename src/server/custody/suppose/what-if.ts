@@ -39,6 +39,17 @@ export const supposeHsms = (
   },
 });
 
+/** Returns the clusters with a quorum that has no gap. Those with none get the smallest. */
+export const supposeQuorum = (hsms: HsmFacts): HsmFacts => ({
+  ...hsms,
+  clustersWithMaterial: async (material) =>
+    (await hsms.clustersWithMaterial(material))?.map(({ quorum, ...cluster }) =>
+      quorum
+        ? { ...cluster, quorum: { ...quorum, size: Math.max(2, quorum.size), gaps: [], backups: [], serverBackups: [] } }
+        : cluster,
+    ),
+});
+
 /** An unlocked cluster with one backup, behind a connected key store. */
 function newCluster(id: NewCluster, now: number): HsmCluster {
   const isOwn = id === newClusters.own;

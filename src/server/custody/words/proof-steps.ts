@@ -101,6 +101,7 @@ const things = new Map([
   ['recovery-key', 'the recovery key and the unlock code of'],
   ['recovery-key-file', 'the file of the recovery key on'],
   ['hsm-administrator', 'the administrator’s password of'],
+  ['hsm-approval', 'the approvals for an export from'],
   ['crypto-user', 'a user’s password of'],
   ['kmsuser', 'the password of key store'],
 ]);

@@ -17,7 +17,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import { cloudHsmService, ReportReadings } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, weakenQuorum, ReportReadings } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -85,6 +85,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
       cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
     isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
+    weakenQuorum: (cluster) => weakenQuorum(cluster, cloudHsm.host),
     recordExports: (cluster) => readings.read(cluster),
   };
   const all: FrontSources['all'] = {

@@ -13,6 +13,9 @@ import { defineTable } from '../../platform/database/table.ts';
 import type { ClusterRecord, Initialization } from './cluster.ts';
 import { isTenantMachine } from './machines/machine.ts';
 
+/** How long a deleted backup can be restored: "Deleting and restoring backups", CloudHSM user guide. */
+export const PENDING_DAYS = 7;
+
 export interface BackupContent {
   readonly size: number;
   /** Hexadecimal. */

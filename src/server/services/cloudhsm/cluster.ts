@@ -3,6 +3,7 @@
  * the desired state; the reported state of each HSM is in keys/hsm-host/hosts.ts.
  */
 
+import type { SecretsLocation } from '../../../base/aws/secrets-tag.ts';
 import type { ClusterMode, Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
 import type { AccountId, AccountRegion } from '../../../base/ids.ts';
 import { accountRegionPrefix } from '../../../base/ids.ts';
@@ -13,7 +14,6 @@ import type { Mode } from '../../../keys/hsm/protocol/values.ts';
 import type { Location } from '../../../keys/hsm-host/hosts.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
-import type { SecretsHistory } from './saved-secrets.ts';
 
 /** The stored states. DEGRADED is not stored, but derived from the HSMs. */
 export type StoredClusterState =
@@ -84,6 +84,27 @@ export interface Initialization {
   readonly renewal?: Certification;
 }
 
+/**
+ * When each value of the tag `lockholm:secrets-on` was last stated, in milliseconds since the epoch. None is
+ * ever removed, because copies may remain.
+ */
+export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
+
+/** The quorum of administrators, as all active HSMs have reported it. */
+export interface ClusterQuorum {
+  /** The number of administrators who must approve, at least 2. */
+  readonly size: number;
+  /** When it was set, by the clock of an HSM. It only tells one setting from the next. */
+  readonly since: number;
+  /** Whether an administrator has a password that another one chose. */
+  readonly hasGivenPasswords: boolean;
+  /**
+   * When the owner stated that only a keeper has the unlock code, in milliseconds since the epoch. Every
+   * later backup has the quorum and that code. Absent if that was not stated, or may no longer hold.
+   */
+  readonly keeperSince?: number;
+}
+
 export interface ClusterRecord extends AccountRegion {
   readonly id: string;
   readonly state: StoredClusterState;
@@ -118,6 +139,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
+  /** Absent or null if there is none, as with HSMs of version 0.3.0. */
+  readonly quorum?: ClusterQuorum | null;
   readonly hsms: readonly HsmRecord[];
   /**
    * HSMs that were deleted while their machine could not be reached. They are erased if it comes back, unless

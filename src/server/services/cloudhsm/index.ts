@@ -58,6 +58,8 @@ export const cloudHsmService = defineService({
 });
 
 // What other folders may use.
+export { PENDING_DAYS } from './backup.ts';
+export { weakenQuorum } from './cluster/quorum.ts';
 
 export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
 export type { CloudHsm } from './cloudhsm.ts';

@@ -1,28 +1,35 @@
 /** Keeps the history of a cluster's tag `lockholm:secrets-on` for the custody report. */
 
-import { SECRETS_TAG, type SecretsLocation, secretsLocations } from '../../../base/aws/secrets-tag.ts';
+import { SECRETS_TAG, secretsLocations, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
 import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
+import { forgetKeeper } from './cluster/quorum.ts';
+import type { ClusterRecord } from './cluster.ts';
 import { tagError } from './errors.ts';
 
 /**
- * When each value was last stated, in milliseconds since the epoch. None is ever removed, because copies may
- * remain.
- */
-export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
-
-/**
- * Returns the change that new tags make to a cluster. Throws CloudHsmTagException for an unknown location.
+ * Returns the change that new tags make to a cluster, which is undefined if it is being created. Throws
+ * CloudHsmTagException for an unknown location, and for `keeper` unless the cluster is attended and has a
+ * quorum.
  */
 export function recordSecretsTag(
   tags: readonly Tag[],
   now: number,
-  before: SecretsHistory = {},
-): { readonly secretsOn?: SecretsHistory } {
+  cluster?: ClusterRecord,
+): Pick<ClusterRecord, 'secretsOn' | 'quorum'> {
   const tag = tags.find(({ Key }) => Key === SECRETS_TAG);
   if (tag === undefined) return {};
+  const before = cluster?.secretsOn ?? {};
+  // Keep the statements in order even if the clock was set back.
+  const time = Math.max(now, Math.max(...Object.values(before)) + 1);
+  if (tag.Value === WITH_KEEPER) {
+    if (!cluster?.quorum || cluster.start !== 'attended')
+      throw tagError(
+        `${SECRETS_TAG} can be ${WITH_KEEPER} only in an attended cluster with a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
+      );
+    return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, keeperSince: now } };
+  }
   const location = secretsLocations.find((each) => each === tag.Value);
   if (location === undefined)
-    throw tagError(`The value of ${SECRETS_TAG} must be one of: ${secretsLocations.join(', ')}.`);
-  // Keep the statements in order even if the clock was set back.
-  return { secretsOn: { ...before, [location]: Math.max(now, Math.max(...Object.values(before)) + 1) } };
+    throw tagError(`The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_KEEPER].join(', ')}.`);
+  return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetKeeper(cluster)) };
 }

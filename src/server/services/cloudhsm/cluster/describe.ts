@@ -2,6 +2,7 @@
  * Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report.
  */
 import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
+import { QUORUM_TAG } from '../../../../base/aws/quorum-tag.ts';
 import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { BackupRecord } from '../backup.ts';
@@ -53,11 +54,12 @@ export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHos
 }
 
 /**
- * Returns the cluster's tags, with the mode tag set to the current mode, which an administrator may have
- * changed.
+ * Returns the cluster's tags, with the current mode and quorum, which administrators may have changed. A
+ * quorum tag that was given to CreateCluster is dropped, because only the HSMs can state a quorum.
  */
-export const tagsOf = ({ tags, start, device }: ClusterRecord) => [
-  ...tags.map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
+export const tagsOf = ({ tags, start, device, quorum }: ClusterRecord) => [
+  ...tags.filter(({ Key }) => Key !== QUORUM_TAG).map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
+  ...(quorum ? [{ Key: QUORUM_TAG, Value: String(quorum.size) }] : []),
   // A cluster that was restored from a backup has a device without having been given the tag.
   ...(device === undefined || tags.some(({ Key }) => Key === DEVICE_TAG)
     ? []

@@ -21,6 +21,7 @@ import { clusterArn } from '../ids.ts';
 import { followRenewal } from './certificates.ts';
 import { activatedKeys, isSuccession, reportedKeys } from './cluster-keys.ts';
 import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
+import { forgetKeeper, strengthenQuorum, weakenQuorum } from './quorum.ts';
 import { tamperingOf } from './tampering.ts';
 
 export interface Progress {
@@ -71,7 +72,7 @@ function tamperingStep(
   return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
 }
 
-/** Records that an HSM was unlocked, or that the seal opens it. */
+/** Records that an HSM was unlocked, that the seal opens it, or that its quorum has changed. */
 function exposureStep(
   stored: StoredCluster,
   hsm: HsmRecord,
@@ -81,7 +82,9 @@ function exposureStep(
   if (host.state(hsm.id) !== 'active') return undefined;
   const event = eventOf(stored.value, 'UpdateCluster', hsm.id);
   if (modes[status.mode] === 'unattended' && stored.value.start !== 'unattended')
-    return { change: putCluster(stored, { start: 'unattended' }), event };
+    return { change: putCluster(stored, { start: 'unattended', ...forgetKeeper(stored.value) }), event };
+  const weaker = weakenQuorum(stored.value, host);
+  if (weaker !== undefined) return { change: putCluster(stored, weaker), event };
   if ((hsm.lockedSince ?? null) === null) return undefined;
   return { change: putHsm(stored, hsm.id, { lockedSince: null }), event };
 }
@@ -124,6 +127,12 @@ function stepOf(
     const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
     return change('UpdateCluster', { initialization }, backup);
   }
+  const stronger = cluster.state === 'ACTIVE' ? strengthenQuorum(cluster, parts.host) : undefined;
+  if (stronger !== undefined) {
+    // An HSM that is restored from an earlier backup would lack the quorum.
+    const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
+    return change('UpdateCluster', stronger, backup);
+  }
   const areAllAttended = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
   if (areAllAttended && cluster.start !== 'attended') return change('UpdateCluster', { start: 'attended' });
   if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
@@ -141,6 +150,8 @@ function stepOf(
     {
       hsms,
       ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
+      // A backup may bring back an earlier unlock code.
+      ...(hsm.beginning === 'restore' && forgetKeeper(cluster)),
       ...(daily !== undefined && { nextBackup: daily.due }),
     },
     createBackupWithJob(cluster, now, parts),

@@ -170,8 +170,10 @@ export class RemoteImages {
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
     const keys = this.#keysIn(sources);
     const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
+    // The custody report counts an image from before the keeper's unlock code as one without a quorum.
+    const isRecent = (last?.created ?? 0) >= (cluster.quorum?.keeperSince ?? 0);
     const isCurrent =
-      last !== undefined && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
+      last !== undefined && isRecent && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
     if (isCurrent) this.#failures.delete(id);
     const now = performance.now();
     if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;

@@ -1,14 +1,11 @@
 import { DAY_MS } from '../../../../base/clock.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing } from '../../../platform/service/resolvers.ts';
-import { putBackup } from '../backup.ts';
+import { PENDING_DAYS, putBackup } from '../backup.ts';
 import { operation } from '../cloudhsm.ts';
 import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';
 import { backupResource } from '../resources.ts';
-
-/** "Deleting and restoring backups", CloudHSM user guide. */
-const PENDING_DAYS = 7;
 
 /**
  * CloudHSM API reference, "DeleteBackup". The backup can be restored until it is destroyed seven days later.

@@ -29,7 +29,7 @@ export const tagResource = operation('TagResource', {
       isCluster
         ? putCluster(resource.stored, {
             tags,
-            ...recordSecretsTag(TagList, call.time, resource.stored.value.secretsOn),
+            ...recordSecretsTag(TagList, call.time, resource.stored.value),
           })
         : putTags(resource, tags),
     );

@@ -27,7 +27,7 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
       const change = recordSecretsTag(
         [{ Key: SECRETS_TAG, Value: 'server' }],
         call.time,
-        stored.value.secretsOn,
+        stored.value,
       );
       call.record.resources.push(rootArn(stored.value.account));
       await call.commit(putCluster(stored, change));

@@ -1,0 +1,160 @@
+/**
+ * Words the state of a quorum of administrators: why the report does not count it, and the steps after which
+ * it does. collect/quorum-gaps.ts finds the gaps.
+ */
+
+import { secretsTagCommand, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
+import { REPLACED_DATA } from '../../../custody/names.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { FamilyQuorum, QuorumGap } from '../collect/hsm-facts.ts';
+import { countedQuorum } from '../collect/hsm-quorum.ts';
+import type { KnownBackup } from '../collect/sources.ts';
+import { ASSUMES } from '../report/words.ts';
+import { joinWords, namesOf } from '../words/party-names.ts';
+import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies, stalledStep } from './backup-steps.ts';
+
+interface GapWords {
+  readonly because: string;
+  /** Absent if no step closes the gap. */
+  readonly steps?: readonly string[];
+}
+
+const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
+  ({
+    unattended: {
+      because: `${cluster} is unattended, so its machines open it`,
+      steps: [`lockholm hsm mode attended --cluster-id ${cluster}`],
+    },
+    'no quorum': {
+      because: `${cluster} has the same keys and no quorum`,
+      steps: [
+        'Make three people administrators with lockholm hsm user create --role admin. Each then changes their own password with lockholm hsm user change-password. Upgrade any machine of the HSMs that runs version 0.3.0.',
+        `lockholm hsm quorum 2 --cluster-id ${cluster}`,
+      ],
+    },
+    'given password': {
+      because: `an administrator of ${cluster} has a password that another one chose`,
+      steps: ['Have each administrator whose password another one chose change it with lockholm hsm user change-password.'],
+    },
+    'unlock code': {
+      because: `an administrator may have the unlock code of ${cluster}, which opens its backups`,
+      steps: [
+        'Choose a keeper for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only the keeper may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
+        `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
+        secretsTagCommand(cluster, WITH_KEEPER, region),
+      ],
+    },
+    'declared keeper': { because: `the declared keeper of the unlock code of ${cluster} has further access` },
+    device: { because: `the PIN of the device of ${cluster} needs no approval` },
+    shared: { because: `another account has had a backup of ${cluster}` },
+    'lost HSM': { because: `${cluster} has lost an earlier HSM that was not erased` },
+    'no HSMs': { because: `${cluster} has no HSMs` },
+  })[kind];
+
+/** Returns the quorum of each family that has a key of the subject. */
+const quorumsOf = ({ holdings }: Collected): readonly FamilyQuorum[] => [
+  ...new Map(holdings.flatMap(({ cluster: { quorum } }) => (quorum ? [[JSON.stringify(quorum), quorum] as const] : []))).values(),
+];
+
+/** Returns the server's backups that are in the way, each with the time at which it no longer is, if any. */
+function copiesOf({ serverBackups, lastCopied }: FamilyQuorum, { backups, facts }: Collected) {
+  const now = Date.parse(facts.at);
+  return backups
+    .flatMap((group) => group.backups)
+    .filter(({ id }) => serverBackups.includes(id))
+    .map((backup) => ({ backup, until: backup.where === 'bucket' ? undefined : endOfCopies(backup, lastCopied, now) }));
+}
+
+/** Returns the day by whose start the last earlier backup has expired, if the steps are followed now. */
+const lastDay = (quorum: FamilyQuorum, collected: Collected): string =>
+  dayAfter(Math.max(Date.parse(collected.facts.at), quorum.lastKept, ...copiesOf(quorum, collected).flatMap(({ until }) => until ?? [])));
+
+function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): readonly string[] {
+  const { backups, serverBackups } = quorum;
+  if (backups.length + serverBackups.length === 0) return [];
+  const lasting = [
+    ...backups.flatMap(({ id, until, isLeftOnMachine }) => (until === undefined || isLeftOnMachine ? id : [])),
+    ...copiesOf(quorum, collected).flatMap(({ backup, until }) =>
+      until === undefined ? `the server’s backup ${backup.id}${backup.where === 'bucket' ? ' in a bucket' : ''}` : [],
+    ),
+  ];
+  const ifNow = quorum.gaps.length > 0 ? ' if you act now' : '';
+  const end = lasting.length > 0 ? `of which ${namesOf(lasting)} will not expire` : `which expire by ${lastDay(quorum, collected)} (UTC)${ifNow}`;
+  return [`one person may be able to open earlier backups, ${end}`];
+}
+
+const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
+
+/** Returns what an answer rests on if it counts a quorum. */
+export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
+  holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
+
+/** Returns a paragraph for each quorum that is set, but does not count. */
+export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
+  quorumsOf(collected).flatMap((quorum) => {
+    const reasons = [...quorum.gaps.map((gap) => gapWords(gap).because), ...describeEarlierBackups(quorum, collected)];
+    return quorum.size > 1 && reasons.length > 0
+      ? `The quorum of ${quorum.size} administrators does not count, because ${reasons.join('; and ')}.`
+      : [];
+  });
+
+/** Returns the paragraphs of a report about the quorum, and the offer of one if it would help. */
+export function quorumNotes(name: string, collected: Collected): readonly string[] {
+  const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
+  return [
+    ...[...sizes].map((size) => `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`),
+    ...quorumCaveats(collected),
+    ...uncountedQuorumNotes(collected),
+    ...(quorumAdvice(collected)
+      ? [`To keep any one of its users from exporting a key: lockholm custody ask "HSM user" ${name} --steps`]
+      : []),
+  ];
+}
+
+/** Returns the change after which every quorum counts. Undefined if they do already, or never can. */
+export function quorumAdvice(collected: Collected): { readonly what: string; readonly steps: readonly string[] } | undefined {
+  const open = quorumsOf(collected).filter(({ gaps, backups, serverBackups }) => gaps.length + backups.length + serverBackups.length > 0);
+  const gaps = open.flatMap((quorum) => quorum.gaps);
+  const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
+  const isFinal = ({ backup: { where, kind } }: (typeof copies)[number]) => where === 'bucket' || kind === 'unknown';
+  if (open.length === 0 || gaps.some((gap) => !gapWords(gap).steps) || copies.some(isFinal)) return undefined;
+  const day = open.map((quorum) => lastDay(quorum, collected)).toSorted().at(-1);
+  const work = [
+    ...gaps.flatMap((gap) => gapWords(gap).steps ?? []),
+    ...open.flatMap(removalSteps),
+  ];
+  const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
+  const steps = [
+    ...work,
+    `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then keep the former unlock code, which opens them.`,
+    ...serverBackupSteps(lasting),
+  ];
+  const what = gaps.some(({ kind }) => kind === 'no quorum')
+    ? 'set a quorum of HSM administrators'
+    : steps.length > 1
+      ? 'close the ways around the quorum'
+      : `wait until ${day}, when the backups without the quorum have expired`;
+  return { what, steps };
+}
+
+function removalSteps({ backups }: FamilyQuorum): readonly string[] {
+  const left = backups.flatMap(({ id, isLeftOnMachine }) => (isLeftOnMachine ? id : []));
+  const deletions = backups.flatMap(({ id, region, until }) =>
+    until === undefined ? `aws cloudhsmv2 delete-backup --region ${region} --backup-id ${id}` : [],
+  );
+  return [
+    ...(left.length > 0 ? [`Reconnect the machines that still have the deleted ${joinWords(left)}.`] : []),
+    ...(deletions.length > 0 ? ['Make sure that you need no key that only the following backups have.'] : []),
+    ...deletions,
+  ];
+}
+
+/** These steps come after the wait, because a new backup would copy the earlier ones of the HSMs until then. */
+function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
+  const snapshots = backups.filter(({ kind }) => kind !== 'repository');
+  return [
+    ...backups.filter(({ kind }) => kind === 'repository').map(stalledStep),
+    ...(snapshots.length > 0 ? ['Make sure that the server has a backup from after that date, and delete any that were made while you waited.'] : []),
+    ...snapshots.flatMap((backup) => (backup.id === REPLACED_DATA ? ERASE_REPLACED : deletionSteps(backup))),
+  ];
+}

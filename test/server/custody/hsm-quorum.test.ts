@@ -1,0 +1,165 @@
+/** The report counts a quorum of administrators only if no one person can get around it. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
+import { Clusters } from '../../../src/server/custody/collect/clusters.ts';
+import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
+import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { backupAt, declare, machine, reporterOf } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+
+const NOW = kms.clock.now();
+const daysAgo = (days: number): number => NOW - days * DAY_MS;
+const dateIn = (days: number): string => new Date(daysAgo(-days)).toISOString().slice(0, 10);
+const ID = 'cluster-first222222';
+const RESTORED = 'cluster-second22222';
+const quorum = { size: 2, since: 1, hasGivenPasswords: false, keeperSince: daysAgo(5) };
+const hsmOf = (id: string) => ({ id: `hsm-of-${id}`, state: 'ACTIVE', created: 0 });
+
+interface Case {
+  readonly cluster?: object;
+  /** Without it, the second cluster of the family is deleted. */
+  readonly restored?: object;
+  /** Without it, the backup from before the keeper's code is deleted. */
+  readonly earlier?: object;
+  readonly serverBackups?: readonly KnownBackup[];
+  readonly declared?: readonly Declared[];
+  readonly isWeakerNow?: boolean;
+}
+
+/** Returns a reporter about a cluster whose quorum counts, after these changes. */
+async function reporterWith({ cluster, restored, earlier, serverBackups = [], declared = [], isWeakerNow }: Case) {
+  const put = (table: 'hsm-cluster' | 'hsm-backup', id: string, value: object) =>
+    overwriteRow(kms.rows, table, `${ACCOUNT}/${REGION}/${id}`, {
+      ...{ account: ACCOUNT, region: REGION, id, family: ID, created: daysAgo(30) },
+      ...value,
+    });
+  const active = { state: 'ACTIVE', start: 'attended', retentionDays: 20 };
+  await put('hsm-cluster', ID, { ...active, hsms: [hsmOf(ID)], quorum, ...cluster });
+  await put('hsm-cluster', RESTORED, {
+    ...active,
+    ...(restored ? { hsms: [hsmOf(RESTORED)], ...restored } : { state: 'DELETED', hsms: [], deleted: daysAgo(29) }),
+  });
+  const ready = { clusterId: ID, state: 'READY', content: { keys: 1, hostOpens: false } };
+  await put('hsm-backup', 'backup-later', { ...ready, created: daysAgo(1) });
+  await put('hsm-backup', 'backup-earlier', {
+    ...ready,
+    created: daysAgo(10),
+    ...(earlier ?? { state: 'DELETED', deletion: daysAgo(3) }),
+  });
+  const hsm = new Clusters({
+    rows: kms.rows,
+    now: () => NOW,
+    otherMachine: undefined,
+    isOtherHere: () => false,
+    stateOf: () => 'active',
+    isUnattended: () => false,
+    weakenQuorum: () => (isWeakerNow ? { quorum: null } : undefined),
+    recordExports: async () => true,
+    machine: async () => machine,
+    serverBackups: async () => serverBackups,
+    copied: async () => new Set(),
+  });
+  return reporterOf(kms, { hsm, declared, backups: serverBackups });
+}
+
+const ask = async (who: string, given: Case = {}) => (await reporterWith(given)).ask(who, ID);
+const repository = (days: number, more: Partial<KnownBackup> = {}) =>
+  backupAt(daysAgo(days), { id: 'repository', kind: 'repository', completed: undefined, days: 7, ...more });
+const person = (party: string, kind = 'hsm-administrator') => declare('party', { party, kind, owner: 'tenant' });
+
+test('with a quorum that has no gap, users and administrators can only use the keys', async () => {
+  for (const who of ['HSM user', 'HSM administrator']) {
+    const { level, caveats } = await ask(who);
+    assert.equal(level, 'for-now');
+    assert.match(caveats.join(), /assumes that each HSM administrator is a different person/);
+  }
+  for (const who of ['you', 'provider', 'intruder']) assert.equal((await ask(who)).level, 'for-ever');
+  const [subject] = (await (await reporterWith({})).about(ID)).subjects;
+  assert.match(subject?.notes.join() ?? '', /only if 2 administrators approve/);
+});
+
+const remoteImage = (since: number) =>
+  [{ clusterId: ID, machine: 'own', target: 'recovery-key', since, hostOpens: false }] as const;
+
+/** Each gap, with the reason that the answer gives, and whether steps close it. */
+const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
+  'an unlock code that was not replaced': [{ cluster: { quorum: { ...quorum, keeperSince: undefined } } }, /may have the unlock code/, true],
+  'an unlock code that was saved on a machine since': [{ cluster: { secretsOn: { server: daysAgo(2), elsewhere: daysAgo(1) } } }, /may have the unlock code/, true],
+  'a password that another administrator chose': [{ cluster: { quorum: { ...quorum, hasGivenPasswords: true } } }, /another one chose/, true],
+  'unattended mode': [{ cluster: { start: 'unattended' } }, /is unattended/, true],
+  'a restored cluster without the quorum': [{ restored: {} }, /second22222 has the same keys and no quorum/, true],
+  'an earlier backup': [{ earlier: {} }, new RegExp(`expire by ${dateIn(12)}`), true],
+  'an earlier backup that awaits its deletion': [{ earlier: { state: 'PENDING_DELETION', deletion: daysAgo(-3) } }, new RegExp(`expire by ${dateIn(4)}`), true],
+  'an earlier backup that never expires': [{ earlier: { neverExpires: true } }, /backup-earlier will not expire/, true],
+  'an earlier backup that was copied to another Region': [{ earlier: { source: {} } }, /backup-earlier will not expire/, true],
+  'an earlier backup on a machine that cannot be reached': [{ earlier: { state: 'DELETED', deletion: 0, machines: ['own'] } }, /backup-earlier will not expire/, true],
+  'a deleted backup that the server’s backup still has': [{ serverBackups: [repository(4)] }, new RegExp(`expire by ${dateIn(6)}|expire by ${dateIn(7)}`), true],
+  'an earlier image in a lone snapshot': [{ serverBackups: [backupAt(daysAgo(20), { hsmImages: { [ID]: false } })] }, /server’s backup b-\d+ will not expire/, true],
+  'an earlier image from another machine': [{ serverBackups: [repository(2, { remoteImages: remoteImage(daysAgo(6)) })] }, /earlier backups/, true],
+  'a server’s backup in a bucket': [{ serverBackups: [repository(4, { where: 'bucket' })] }, /in a bucket will not expire/, false],
+  'a device': [{ cluster: { device: 'token' } }, /PIN of the device/, false],
+  'an HSM that was lost before': [{ cluster: { lost: [{ ...hsmOf('lost'), deleted: daysAgo(6) }] } }, /lost an earlier HSM/, false],
+  'a backup that another account restored': [{ earlier: { state: 'DELETED', deletion: 0, restoredBy: ['111111111111'] } }, /another account/, false],
+  'a keeper who is declared to be a user too': [
+    { declared: [person('Dana', 'crypto-user'), declare('keeper', { party: 'Dana', secret: `unlock:${ID}` })] },
+    /declared keeper/,
+    false,
+  ],
+};
+
+for (const [name, [given, reason, hasSteps]] of Object.entries(gaps))
+  test(`a quorum does not count with ${name}`, async () => {
+    const { level, caveats, after: then } = await ask('HSM administrator', given);
+    assert.equal(level, 'for-ever');
+    assert.match(caveats.join(), reason);
+    assert.equal(then?.level, hasSteps ? 'for-now' : undefined);
+  });
+
+test('later backups, clusters and losses leave the quorum counted', async () => {
+  const { level } = await ask('HSM administrator', {
+    cluster: { secretsOn: { server: daysAgo(6), elsewhere: daysAgo(5) }, lost: [{ ...hsmOf('lost'), deleted: daysAgo(4) }] },
+    restored: { quorum },
+    serverBackups: [repository(2, { hsmImages: { [ID]: false }, remoteImages: remoteImage(daysAgo(4)) })],
+  });
+  assert.equal(level, 'for-now');
+});
+
+test('a quorum stops counting as soon as an HSM reports less, before the row follows', async () => {
+  assert.equal((await ask('HSM user', { isWeakerNow: true })).level, 'for-ever');
+});
+
+test('without a quorum, the report offers one to your people, and not against the provider', async () => {
+  const reporter = await reporterWith({ cluster: { quorum: undefined }, earlier: { neverExpires: true } });
+  const { level, next, steps, after: then } = await reporter.ask('HSM user', ID);
+  assert.deepEqual([level, next, then?.level], ['for-ever', 'Set a quorum of HSM administrators.', 'for-now']);
+  assert.deepEqual(
+    steps.filter((step) => /^[a-z]/.test(step)),
+    [
+      `lockholm hsm quorum 2 --cluster-id ${ID}`,
+      `lockholm hsm unlock-code replace --cluster-id ${ID}`,
+      `aws cloudhsmv2 tag-resource --region ${REGION} --resource-id ${ID} --tag-list Key=lockholm:secrets-on,Value=keeper`,
+      `aws cloudhsmv2 delete-backup --region ${REGION} --backup-id backup-earlier`,
+    ],
+  );
+  assert.match(steps.at(-1) ?? '', new RegExp(`^Wait until ${dateIn(22)}`));
+  assert.doesNotMatch((await reporter.ask('provider', ID)).steps.join(), /quorum/);
+  assert.deepEqual((await reporter.ask('you', ID)).steps, []);
+  assert.match((await reporter.about(ID)).subjects[0]?.notes.join() ?? '', /custody ask "HSM user"/);
+});
+
+test('a government that can order a quorum of administrators can take the keys', async () => {
+  const law = (party: string, name: string) => declare('law', { party, law: name });
+  const home = [law('owner', 'DE'), law('operator', 'DE'), declare('provider', { party: 'root', host: 'this' })];
+  const three = ['Ann', 'Bob', 'Cem'].map((name) => person(name));
+  const levelWith = async (...declared: readonly Declared[]) =>
+    (await ask('US government', { declared: [...home, ...declared] })).level;
+  assert.equal(await levelWith(...three, law('Ann', 'US')), 'for-now');
+  assert.equal(await levelWith(...three, law('Ann', 'US'), law('Bob', 'US')), 'for-ever');
+  assert.equal(await levelWith(person('Acme'), law('Acme', 'US')), 'for-ever', 'one name for all of them');
+  assert.equal(await levelWith(law('hsm-administrator', 'US')), 'for-ever', 'one law for all of them');
+});
