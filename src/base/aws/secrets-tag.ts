@@ -13,6 +13,10 @@ export type SecretsLocation = (typeof secretsLocations)[number];
 export const WITH_KEEPER = 'keeper';
 
 /** Returns the command that sets the tag. Without a Region, it uses that of the user's profile. */
-export const secretsTagCommand = (clusterId: string, location: SecretsLocation | typeof WITH_KEEPER, region?: string): string =>
+export const secretsTagCommand = (
+  clusterId: string,
+  location: SecretsLocation | typeof WITH_KEEPER,
+  region?: string,
+): string =>
   `aws cloudhsmv2 tag-resource${region === undefined ? '' : ` --region ${region}`} --resource-id ${clusterId} ` +
   `--tag-list Key=${SECRETS_TAG},Value=${location}`;

@@ -5,6 +5,7 @@ import { QUORUM_TAG } from '../../../src/base/aws/quorum-tag.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
+import { publicKeyOfCode } from '../../../src/keys/hsm/client/unlock.ts';
 import { Clusters } from '../../../src/server/custody/collect/clusters.ts';
 import { ADMIN, waitFor } from '../../support/cloudhsm.ts';
 import { activeCluster, startCloudHsm } from '../../support/cloudhsm-parts.ts';
@@ -47,7 +48,8 @@ test('the steps lead to the promised answer on the promised day, and ending the 
   const BackupRetentionPolicy = { Type: 'DAYS', Value: '7' };
   const { id, connect } = await activeCluster(service, makeCustomerCa(), { BackupRetentionPolicy });
   await service.runJobs();
-  const ask = () => reporterOf({ rows: parts.rows, clock } as unknown as TestKms, { hsm }).ask('HSM user', id);
+  const ask = () =>
+    reporterOf({ rows: parts.rows, clock } as unknown as TestKms, { hsm }).ask('HSM user', id);
   const shownQuorum = async () => {
     const { TagList } = await call('ListTags', { ResourceId: id });
     return TagList.find(({ Key }: { Key: string }) => Key === QUORUM_TAG)?.Value;
@@ -76,10 +78,13 @@ test('the steps lead to the promised answer on the promised day, and ending the 
   };
   await admin.call('setQuorum', { size: 2 });
   assert.equal(await waitFor('the quorum', shownQuorum), '2');
-  assert.match((await ask()).caveats.join(), /does not count, because an administrator may have the unlock code/);
+  assert.match(
+    (await ask()).caveats.join(),
+    /does not count, because an administrator may have the unlock code/,
+  );
 
   const { unlockCode } = await withApproval(() => admin.call('replaceUnlockCode', {}));
-  await admin.call('confirmUnlockCode', { unlockKey: unlockKeyOf(unlockCode) });
+  await admin.call('confirmUnlockCode', { unlockKey: publicKeyOfCode(unlockCode) });
   const [, Key, Value] = /Key=(.*),Value=(.*)/.exec(advised.steps.join('\n')) ?? [];
   await call('TagResource', { ResourceId: id, TagList: [{ Key, Value }] });
   await waitUntil(clock.now() + 6 * DAY_MS);

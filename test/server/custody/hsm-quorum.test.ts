@@ -32,7 +32,14 @@ interface Case {
 }
 
 /** Returns a reporter about a cluster whose quorum counts, after these changes. */
-async function reporterWith({ cluster, restored, earlier, serverBackups = [], declared = [], isWeakerNow }: Case) {
+async function reporterWith({
+  cluster,
+  restored,
+  earlier,
+  serverBackups = [],
+  declared = [],
+  isWeakerNow,
+}: Case) {
   const put = (table: 'hsm-cluster' | 'hsm-backup', id: string, value: object) =>
     overwriteRow(kms.rows, table, `${ACCOUNT}/${REGION}/${id}`, {
       ...{ account: ACCOUNT, region: REGION, id, family: ID, created: daysAgo(30) },
@@ -42,7 +49,9 @@ async function reporterWith({ cluster, restored, earlier, serverBackups = [], de
   await put('hsm-cluster', ID, { ...active, hsms: [hsmOf(ID)], quorum, ...cluster });
   await put('hsm-cluster', RESTORED, {
     ...active,
-    ...(restored ? { hsms: [hsmOf(RESTORED)], ...restored } : { state: 'DELETED', hsms: [], deleted: daysAgo(29) }),
+    ...(restored
+      ? { hsms: [hsmOf(RESTORED)], ...restored }
+      : { state: 'DELETED', hsms: [], deleted: daysAgo(29) }),
   });
   const ready = { clusterId: ID, state: 'READY', content: { keys: 1, hostOpens: false } };
   await put('hsm-backup', 'backup-later', { ...ready, created: daysAgo(1) });
@@ -70,7 +79,8 @@ async function reporterWith({ cluster, restored, earlier, serverBackups = [], de
 const ask = async (who: string, given: Case = {}) => (await reporterWith(given)).ask(who, ID);
 const repository = (days: number, more: Partial<KnownBackup> = {}) =>
   backupAt(daysAgo(days), { id: 'repository', kind: 'repository', completed: undefined, days: 7, ...more });
-const person = (party: string, kind = 'hsm-administrator') => declare('party', { party, kind, owner: 'tenant' });
+const person = (party: string, kind = 'hsm-administrator') =>
+  declare('party', { party, kind, owner: 'tenant' });
 
 test('with a quorum that has no gap, users and administrators can only use the keys', async () => {
   for (const who of ['HSM user', 'HSM administrator']) {
@@ -88,25 +98,83 @@ const remoteImage = (since: number) =>
 
 /** Each gap, with the reason that the answer gives, and whether steps close it. */
 const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
-  'an unlock code that was not replaced': [{ cluster: { quorum: { ...quorum, keeperSince: undefined } } }, /may have the unlock code/, true],
-  'an unlock code that was saved on a machine since': [{ cluster: { secretsOn: { server: daysAgo(2), elsewhere: daysAgo(1) } } }, /may have the unlock code/, true],
-  'a password that another administrator chose': [{ cluster: { quorum: { ...quorum, hasGivenPasswords: true } } }, /another one chose/, true],
+  'an unlock code that was not replaced': [
+    { cluster: { quorum: { ...quorum, keeperSince: undefined } } },
+    /may have the unlock code/,
+    true,
+  ],
+  'an unlock code that was saved on a machine since': [
+    { cluster: { secretsOn: { server: daysAgo(2), elsewhere: daysAgo(1) } } },
+    /may have the unlock code/,
+    true,
+  ],
+  'a password that another administrator chose': [
+    { cluster: { quorum: { ...quorum, hasGivenPasswords: true } } },
+    /another one chose/,
+    true,
+  ],
   'unattended mode': [{ cluster: { start: 'unattended' } }, /is unattended/, true],
-  'a restored cluster without the quorum': [{ restored: {} }, /second22222 has the same keys and no quorum/, true],
+  'a restored cluster without the quorum': [
+    { restored: {} },
+    /second22222 has the same keys and no quorum/,
+    true,
+  ],
   'an earlier backup': [{ earlier: {} }, new RegExp(`expire by ${dateIn(12)}`), true],
-  'an earlier backup that awaits its deletion': [{ earlier: { state: 'PENDING_DELETION', deletion: daysAgo(-3) } }, new RegExp(`expire by ${dateIn(4)}`), true],
-  'an earlier backup that never expires': [{ earlier: { neverExpires: true } }, /backup-earlier will not expire/, true],
-  'an earlier backup that was copied to another Region': [{ earlier: { source: {} } }, /backup-earlier will not expire/, true],
-  'an earlier backup on a machine that cannot be reached': [{ earlier: { state: 'DELETED', deletion: 0, machines: ['own'] } }, /backup-earlier will not expire/, true],
-  'a deleted backup that the server’s backup still has': [{ serverBackups: [repository(4)] }, new RegExp(`expire by ${dateIn(6)}|expire by ${dateIn(7)}`), true],
-  'an earlier image in a lone snapshot': [{ serverBackups: [backupAt(daysAgo(20), { hsmImages: { [ID]: false } })] }, /server’s backup b-\d+ will not expire/, true],
-  'an earlier image from another machine': [{ serverBackups: [repository(2, { remoteImages: remoteImage(daysAgo(6)) })] }, /earlier backups/, true],
-  'a server’s backup in a bucket': [{ serverBackups: [repository(4, { where: 'bucket' })] }, /in a bucket will not expire/, false],
+  'an earlier backup that awaits its deletion': [
+    { earlier: { state: 'PENDING_DELETION', deletion: daysAgo(-3) } },
+    new RegExp(`expire by ${dateIn(4)}`),
+    true,
+  ],
+  'an earlier backup that never expires': [
+    { earlier: { neverExpires: true } },
+    /backup-earlier will not expire/,
+    true,
+  ],
+  'an earlier backup that was copied to another Region': [
+    { earlier: { source: {} } },
+    /backup-earlier will not expire/,
+    true,
+  ],
+  'an earlier backup on a machine that cannot be reached': [
+    { earlier: { state: 'DELETED', deletion: 0, machines: ['own'] } },
+    /backup-earlier will not expire/,
+    true,
+  ],
+  'a deleted backup that the server’s backup still has': [
+    { serverBackups: [repository(4)] },
+    new RegExp(`expire by ${dateIn(6)}|expire by ${dateIn(7)}`),
+    true,
+  ],
+  'an earlier image in a lone snapshot': [
+    { serverBackups: [backupAt(daysAgo(20), { hsmImages: { [ID]: false } })] },
+    /server’s backup b-\d+ will not expire/,
+    true,
+  ],
+  'an earlier image from another machine': [
+    { serverBackups: [repository(2, { remoteImages: remoteImage(daysAgo(6)) })] },
+    /earlier backups/,
+    true,
+  ],
+  'a server’s backup in a bucket': [
+    { serverBackups: [repository(4, { where: 'bucket' })] },
+    /in a bucket will not expire/,
+    false,
+  ],
   'a device': [{ cluster: { device: 'token' } }, /PIN of the device/, false],
-  'an HSM that was lost before': [{ cluster: { lost: [{ ...hsmOf('lost'), deleted: daysAgo(6) }] } }, /lost an earlier HSM/, false],
-  'a backup that another account restored': [{ earlier: { state: 'DELETED', deletion: 0, restoredBy: ['111111111111'] } }, /another account/, false],
+  'an HSM that was lost before': [
+    { cluster: { lost: [{ ...hsmOf('lost'), deleted: daysAgo(6) }] } },
+    /lost an earlier HSM/,
+    false,
+  ],
+  'a backup that another account restored': [
+    { earlier: { state: 'DELETED', deletion: 0, restoredBy: ['111111111111'] } },
+    /another account/,
+    false,
+  ],
   'a keeper who is declared to be a user too': [
-    { declared: [person('Dana', 'crypto-user'), declare('keeper', { party: 'Dana', secret: `unlock:${ID}` })] },
+    {
+      declared: [person('Dana', 'crypto-user'), declare('keeper', { party: 'Dana', secret: `unlock:${ID}` })],
+    },
     /declared keeper/,
     false,
   ],
@@ -122,7 +190,10 @@ for (const [name, [given, reason, hasSteps]] of Object.entries(gaps))
 
 test('later backups, clusters and losses leave the quorum counted', async () => {
   const { level } = await ask('HSM administrator', {
-    cluster: { secretsOn: { server: daysAgo(6), elsewhere: daysAgo(5) }, lost: [{ ...hsmOf('lost'), deleted: daysAgo(4) }] },
+    cluster: {
+      secretsOn: { server: daysAgo(6), elsewhere: daysAgo(5) },
+      lost: [{ ...hsmOf('lost'), deleted: daysAgo(4) }],
+    },
     restored: { quorum },
     serverBackups: [repository(2, { hsmImages: { [ID]: false }, remoteImages: remoteImage(daysAgo(4)) })],
   });
@@ -136,7 +207,10 @@ test('a quorum stops counting as soon as an HSM reports less, before the row fol
 test('without a quorum, the report offers one to your people, and not against the provider', async () => {
   const reporter = await reporterWith({ cluster: { quorum: undefined }, earlier: { neverExpires: true } });
   const { level, next, steps, after: then } = await reporter.ask('HSM user', ID);
-  assert.deepEqual([level, next, then?.level], ['for-ever', 'Set a quorum of HSM administrators.', 'for-now']);
+  assert.deepEqual(
+    [level, next, then?.level],
+    ['for-ever', 'Set a quorum of HSM administrators.', 'for-now'],
+  );
   assert.deepEqual(
     steps.filter((step) => /^[a-z]/.test(step)),
     [
@@ -154,7 +228,11 @@ test('without a quorum, the report offers one to your people, and not against th
 
 test('a government that can order a quorum of administrators can take the keys', async () => {
   const law = (party: string, name: string) => declare('law', { party, law: name });
-  const home = [law('owner', 'DE'), law('operator', 'DE'), declare('provider', { party: 'root', host: 'this' })];
+  const home = [
+    law('owner', 'DE'),
+    law('operator', 'DE'),
+    declare('provider', { party: 'root', host: 'this' }),
+  ];
   const three = ['Ann', 'Bob', 'Cem'].map((name) => person(name));
   const levelWith = async (...declared: readonly Declared[]) =>
     (await ask('US government', { declared: [...home, ...declared] })).level;

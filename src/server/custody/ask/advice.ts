@@ -22,7 +22,15 @@ import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-
 import { ratingOf } from '../rate/rating.ts';
 import { joinWords } from '../words/party-names.ts';
 import type { CollectedEvidence } from './evidence.ts';
-import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, requireQuorum, type Situation } from './remedies.ts';
+import {
+  cutRemedy,
+  isCuttable,
+  moveTo,
+  type Remedy,
+  remediesInPlace,
+  requireQuorum,
+  type Situation,
+} from './remedies.ts';
 
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */

@@ -49,9 +49,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   const loneSnapshots = backups.filter(({ kind }) => kind !== 'repository');
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
-    ...(all.some(({ id }) => id === REPLACED_DATA)
-      ? [ERASE_REPLACED]
-      : []),
+    ...(all.some(({ id }) => id === REPLACED_DATA) ? [ERASE_REPLACED] : []),
     // A new backup comes first, so that the data is never without one.
     ...(loneSnapshots.length > 0 && repositories.length === 0 ? ['lockholm backup create NEW_FOLDER'] : []),
     ...loneSnapshots.flatMap(deletionSteps),

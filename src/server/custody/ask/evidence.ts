@@ -12,7 +12,14 @@ import type { ReporterParts } from '../model/parts.ts';
 import type { Evidence } from '../rate/ladder.ts';
 import { factsOnOwnServer } from '../suppose/own-server.ts';
 import { factsWhileStopped } from '../suppose/stopped-server.ts';
-import { heldByTenant, isWithdrawn, NEW_MATERIAL, supposeHsms, supposeImported, supposeQuorum } from '../suppose/what-if.ts';
+import {
+  heldByTenant,
+  isWithdrawn,
+  NEW_MATERIAL,
+  supposeHsms,
+  supposeImported,
+  supposeQuorum,
+} from '../suppose/what-if.ts';
 import { collectWithCopies } from './made-copies.ts';
 
 export interface CollectedEvidence extends Collected, Evidence {

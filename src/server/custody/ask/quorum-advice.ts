@@ -34,7 +34,9 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
     },
     'given password': {
       because: `an administrator of ${cluster} has a password that another one chose`,
-      steps: ['Have each administrator whose password another one chose change it with lockholm hsm user change-password.'],
+      steps: [
+        'Have each administrator whose password another one chose change it with lockholm hsm user change-password.',
+      ],
     },
     'unlock code': {
       because: `an administrator may have the unlock code of ${cluster}, which opens its backups`,
@@ -53,7 +55,11 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
 
 /** Returns the quorum of each family that has a key of the subject. */
 const quorumsOf = ({ holdings }: Collected): readonly FamilyQuorum[] => [
-  ...new Map(holdings.flatMap(({ cluster: { quorum } }) => (quorum ? [[JSON.stringify(quorum), quorum] as const] : []))).values(),
+  ...new Map(
+    holdings.flatMap(({ cluster: { quorum } }) =>
+      quorum ? [[JSON.stringify(quorum), quorum] as const] : [],
+    ),
+  ).values(),
 ];
 
 /** Returns the server's backups that are in the way, each with the time at which it no longer is, if any. */
@@ -62,24 +68,40 @@ function copiesOf({ serverBackups, lastCopied }: FamilyQuorum, { backups, facts 
   return backups
     .flatMap((group) => group.backups)
     .filter(({ id }) => serverBackups.includes(id))
-    .map((backup) => ({ backup, until: backup.where === 'bucket' ? undefined : endOfCopies(backup, lastCopied, now) }));
+    .map((backup) => ({
+      backup,
+      until: backup.where === 'bucket' ? undefined : endOfCopies(backup, lastCopied, now),
+    }));
 }
 
 /** Returns the day by whose start the last earlier backup has expired, if the steps are followed now. */
 const lastDay = (quorum: FamilyQuorum, collected: Collected): string =>
-  dayAfter(Math.max(Date.parse(collected.facts.at), quorum.lastKept, ...copiesOf(quorum, collected).flatMap(({ until }) => until ?? [])));
+  dayAfter(
+    Math.max(
+      Date.parse(collected.facts.at),
+      quorum.lastKept,
+      ...copiesOf(quorum, collected).flatMap(({ until }) => until ?? []),
+    ),
+  );
 
 function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): readonly string[] {
   const { backups, serverBackups } = quorum;
   if (backups.length + serverBackups.length === 0) return [];
   const lasting = [
-    ...backups.flatMap(({ id, until, isLeftOnMachine }) => (until === undefined || isLeftOnMachine ? id : [])),
+    ...backups.flatMap(({ id, until, isLeftOnMachine }) =>
+      until === undefined || isLeftOnMachine ? id : [],
+    ),
     ...copiesOf(quorum, collected).flatMap(({ backup, until }) =>
-      until === undefined ? `the server’s backup ${backup.id}${backup.where === 'bucket' ? ' in a bucket' : ''}` : [],
+      until === undefined
+        ? `the server’s backup ${backup.id}${backup.where === 'bucket' ? ' in a bucket' : ''}`
+        : [],
     ),
   ];
   const ifNow = quorum.gaps.length > 0 ? ' if you act now' : '';
-  const end = lasting.length > 0 ? `of which ${namesOf(lasting)} will not expire` : `which expire by ${lastDay(quorum, collected)} (UTC)${ifNow}`;
+  const end =
+    lasting.length > 0
+      ? `of which ${namesOf(lasting)} will not expire`
+      : `which expire by ${lastDay(quorum, collected)} (UTC)${ifNow}`;
   return [`one person may be able to open earlier backups, ${end}`];
 }
 
@@ -92,7 +114,10 @@ export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
 /** Returns a paragraph for each quorum that is set, but does not count. */
 export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
   quorumsOf(collected).flatMap((quorum) => {
-    const reasons = [...quorum.gaps.map((gap) => gapWords(gap).because), ...describeEarlierBackups(quorum, collected)];
+    const reasons = [
+      ...quorum.gaps.map((gap) => gapWords(gap).because),
+      ...describeEarlierBackups(quorum, collected),
+    ];
     return quorum.size > 1 && reasons.length > 0
       ? `The quorum of ${quorum.size} administrators does not count, because ${reasons.join('; and ')}.`
       : [];
@@ -102,7 +127,10 @@ export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
 export function quorumNotes(name: string, collected: Collected): readonly string[] {
   const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
   return [
-    ...[...sizes].map((size) => `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`),
+    ...[...sizes].map(
+      (size) =>
+        `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`,
+    ),
     ...quorumCaveats(collected),
     ...uncountedQuorumNotes(collected),
     ...(quorumAdvice(collected)
@@ -112,17 +140,22 @@ export function quorumNotes(name: string, collected: Collected): readonly string
 }
 
 /** Returns the change after which every quorum counts. Undefined if they do already, or never can. */
-export function quorumAdvice(collected: Collected): { readonly what: string; readonly steps: readonly string[] } | undefined {
-  const open = quorumsOf(collected).filter(({ gaps, backups, serverBackups }) => gaps.length + backups.length + serverBackups.length > 0);
+export function quorumAdvice(
+  collected: Collected,
+): { readonly what: string; readonly steps: readonly string[] } | undefined {
+  const open = quorumsOf(collected).filter(
+    ({ gaps, backups, serverBackups }) => gaps.length + backups.length + serverBackups.length > 0,
+  );
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
-  const isFinal = ({ backup: { where, kind } }: (typeof copies)[number]) => where === 'bucket' || kind === 'unknown';
+  const isFinal = ({ backup: { where, kind } }: (typeof copies)[number]) =>
+    where === 'bucket' || kind === 'unknown';
   if (open.length === 0 || gaps.some((gap) => !gapWords(gap).steps) || copies.some(isFinal)) return undefined;
-  const day = open.map((quorum) => lastDay(quorum, collected)).toSorted().at(-1);
-  const work = [
-    ...gaps.flatMap((gap) => gapWords(gap).steps ?? []),
-    ...open.flatMap(removalSteps),
-  ];
+  const day = open
+    .map((quorum) => lastDay(quorum, collected))
+    .toSorted()
+    .at(-1);
+  const work = [...gaps.flatMap((gap) => gapWords(gap).steps ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const steps = [
     ...work,
@@ -154,7 +187,11 @@ function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
   const snapshots = backups.filter(({ kind }) => kind !== 'repository');
   return [
     ...backups.filter(({ kind }) => kind === 'repository').map(stalledStep),
-    ...(snapshots.length > 0 ? ['Make sure that the server has a backup from after that date, and delete any that were made while you waited.'] : []),
+    ...(snapshots.length > 0
+      ? [
+          'Make sure that the server has a backup from after that date, and delete any that were made while you waited.',
+        ]
+      : []),
     ...snapshots.flatMap((backup) => (backup.id === REPLACED_DATA ? ERASE_REPLACED : deletionSteps(backup))),
   ];
 }

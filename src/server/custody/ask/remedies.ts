@@ -167,7 +167,10 @@ function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
 /** Returns the remedy after which no one user or administrator of the HSMs can export the key. */
 export function requireQuorum({ collected }: Situation): readonly Remedy[] {
   const advice = quorumAdvice(collected);
-  const changeSubject = (found: FoundSubject) => ({ ...found, supposed: { ...found.supposed, hasQuorum: true } });
+  const changeSubject = (found: FoundSubject) => ({
+    ...found,
+    supposed: { ...found.supposed, hasQuorum: true },
+  });
   return advice ? [{ ...advice, changeSubject }] : [];
 }
 

@@ -137,12 +137,14 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
-    const quorum = material.storeId === undefined && quorumOfFamily({
-      clusters: related.map((row) => this.#asReported(row)),
-      backups: backups.filter((backup) => backup.family === own.family),
-      serverBackups,
-      now: this.#parts.now(),
-    });
+    const quorum =
+      material.storeId === undefined &&
+      quorumOfFamily({
+        clusters: related.map((row) => this.#asReported(row)),
+        backups: backups.filter((backup) => backup.family === own.family),
+        serverBackups,
+        now: this.#parts.now(),
+      });
     // An exported key outlasts the HSMs and their backups.
     const mayBeOutside =
       mayHaveUnknownExports && material.storeId === undefined && material.erased === undefined;

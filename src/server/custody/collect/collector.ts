@@ -322,7 +322,13 @@ export class Collector {
             hsmExports.set(name.lineage, arrivedIn(keys, lineageExports));
             if (clusters !== undefined) known.add(name.lineage);
           }
-          holdings.push(...withDeclaredKeepers(clusters ?? [], this.#common.people).map((cluster) => ({ key, material, cluster })));
+          holdings.push(
+            ...withDeclaredKeepers(clusters ?? [], this.#common.people).map((cluster) => ({
+              key,
+              material,
+              cluster,
+            })),
+          );
         }
     return { holdings, known, hsmExports };
   }

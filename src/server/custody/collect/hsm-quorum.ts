@@ -17,7 +17,15 @@ export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
     : undefined;
 
 /** The roles that have a password of the HSMs, or an access key with which they can fetch or move a backup. */
-const NO_KEEPERS: readonly PartyKind[] = ['tenant', 'hsm-administrator', 'crypto-user', 'root-credential', 'staff', 'service-account', 'root'];
+const NO_KEEPERS: readonly PartyKind[] = [
+  'tenant',
+  'hsm-administrator',
+  'crypto-user',
+  'root-credential',
+  'staff',
+  'service-account',
+  'root',
+];
 
 /** A declaration that the keeper of the unlock code has any further access overrides the cluster's tag. */
 export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
@@ -29,7 +37,9 @@ export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: Peo
       people.each(name).some((fact) => fact.party === party),
     );
   const gaps = clusters
-    .filter(({ id }) => keepers.some(({ party, secret }) => secret === unlockName(id) && hasMore(party, secret)))
+    .filter(({ id }) =>
+      keepers.some(({ party, secret }) => secret === unlockName(id) && hasMore(party, secret)),
+    )
     .map(({ id }) => ({ kind: 'declared keeper', cluster: id, region: '' }) as const);
   return clusters.map(({ quorum, ...cluster }) =>
     quorum ? { ...cluster, quorum: { ...quorum, gaps: [...quorum.gaps, ...gaps] } } : cluster,
@@ -37,7 +47,11 @@ export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: Peo
 }
 
 /** Returns for whom an HSM exports a material: by default, whoever can use it (custody/defaults.ts). */
-export const exportFacts = (cluster: HsmCluster, process: string, material: string): readonly FactWithoutBasis[] =>
+export const exportFacts = (
+  cluster: HsmCluster,
+  process: string,
+  material: string,
+): readonly FactWithoutBasis[] =>
   countedQuorum(cluster) === undefined
     ? [{ fact: 'extractable', process, material, answer: cluster.extractable ? 'yes' : 'no' }]
     : [
@@ -52,7 +66,10 @@ interface Context {
 }
 
 /** Returns who can approve an export, if the cluster's quorum counts. */
-export function approvalFacts({ people, tenant, accessPeriods }: Context, cluster: HsmCluster): readonly Fact[] {
+export function approvalFacts(
+  { people, tenant, accessPeriods }: Context,
+  cluster: HsmCluster,
+): readonly Fact[] {
   const k = countedQuorum(cluster);
   if (k === undefined) return [];
   const secret = approvalName(cluster.id);
@@ -60,7 +77,10 @@ export function approvalFacts({ people, tenant, accessPeriods }: Context, cluste
   const passwordKeepers = [people, ...accessPeriods.map((period) => period.people)]
     .flatMap((each) => each.each('keeper'))
     .flatMap((fact) => (fact.secret === administratorName(cluster.id) ? fact.party : []));
-  const groups = [...administrators.filter((party) => mayBeSeveral(party, people, tenant, k)), ...passwordKeepers];
+  const groups = [
+    ...administrators.filter((party) => mayBeSeveral(party, people, tenant, k)),
+    ...passwordKeepers,
+  ];
   return [
     ...withBasis(
       enforced('the HSMs, which count the approvals', cluster.id),
@@ -83,6 +103,7 @@ export function approvalFacts({ people, tenant, accessPeriods }: Context, cluste
 function mayBeSeveral(party: string, people: People, tenant: string, size: number): boolean {
   if (people.isDeclared('hsm-administrator'))
     return people.isUnnamed(party) || people.of('hsm-administrator').length <= size;
-  const lawsOf = (name: string) => people.each('law').flatMap((fact) => (fact.party === name ? fact.law : []));
+  const lawsOf = (name: string) =>
+    people.each('law').flatMap((fact) => (fact.party === name ? fact.law : []));
   return lawsOf(party).some((law) => !lawsOf(tenant).includes(law));
 }

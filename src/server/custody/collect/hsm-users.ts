@@ -37,7 +37,9 @@ export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct:
       ...[tenant, ...people.of(kind)].flatMap((party) =>
         withBasis(
           enforced('the HSMs, which know their users', cluster),
-          ...secrets.filter((secret) => isKept(party, secret)).map((secret) => ({ fact: 'keeper', party, secret }) as const),
+          ...secrets
+            .filter((secret) => isKept(party, secret))
+            .map((secret) => ({ fact: 'keeper', party, secret }) as const),
         ),
       ),
     ]),

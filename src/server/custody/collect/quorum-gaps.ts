@@ -11,7 +11,12 @@
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
-import { type BackupRecord, type ClusterRecord, PENDING_DAYS, remoteCopiesOf } from '../../services/cloudhsm/index.ts';
+import {
+  type BackupRecord,
+  type ClusterRecord,
+  PENDING_DAYS,
+  remoteCopiesOf,
+} from '../../services/cloudhsm/index.ts';
 import type { EarlierBackup, FamilyQuorum, QuorumGap } from './hsm-facts.ts';
 import type { KnownBackup } from './sources.ts';
 
@@ -88,7 +93,9 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
     device: cluster.device !== undefined,
     shared:
       cluster.sourceAccount !== undefined ||
-      family.backups.some(({ clusterId, restoredBy = [] }) => clusterId === cluster.id && restoredBy.length > 0),
+      family.backups.some(
+        ({ clusterId, restoredBy = [] }) => clusterId === cluster.id && restoredBy.length > 0,
+      ),
     'lost HSM': left.some(({ deleted, givenUp }) => (deleted ?? givenUp ?? 0) <= since),
     'no HSMs': !family.clusters.some(hasHsms),
   };
@@ -125,6 +132,6 @@ const hasEarlierImage = (
   since: number,
 ): boolean =>
   // The record of a repository still names a cluster whose images have all been pruned.
-  (created <= deleted &&
-    ((Object.hasOwn(hsmImages, id) && created <= since) ||
-  remoteImages.some((images) => images.clusterId === id && images.since < since)));
+  created <= deleted &&
+  ((Object.hasOwn(hsmImages, id) && created <= since) ||
+    remoteImages.some((images) => images.clusterId === id && images.since < since));

@@ -35,7 +35,8 @@ export const caveatsOf = (
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
         ...subjectCaveats(collected),
       ]
-    : [])];
+    : []),
+];
 
 /**
  * Returns the caveat of an answer about a thief. The server cannot see which other secrets are on its

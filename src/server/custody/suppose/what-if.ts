@@ -45,7 +45,10 @@ export const supposeQuorum = (hsms: HsmFacts): HsmFacts => ({
   clustersWithMaterial: async (material) =>
     (await hsms.clustersWithMaterial(material))?.map(({ quorum, ...cluster }) =>
       quorum
-        ? { ...cluster, quorum: { ...quorum, size: Math.max(2, quorum.size), gaps: [], backups: [], serverBackups: [] } }
+        ? {
+            ...cluster,
+            quorum: { ...quorum, size: Math.max(2, quorum.size), gaps: [], backups: [], serverBackups: [] },
+          }
         : cluster,
     ),
 });

@@ -17,7 +17,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import { cloudHsmService, weakenQuorum, ReportReadings } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';

@@ -58,11 +58,9 @@ export const cloudHsmService = defineService({
 });
 
 // What other folders may use.
-export { PENDING_DAYS } from './backup.ts';
-export { weakenQuorum } from './cluster/quorum.ts';
-
-export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
+export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
 export type { CloudHsm } from './cloudhsm.ts';
+export { weakenQuorum } from './cluster/quorum.ts';
 export { ReportReadings } from './cluster/report-readings.ts';
 export {
   ageInHours,

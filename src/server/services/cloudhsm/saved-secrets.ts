@@ -30,6 +30,8 @@ export function recordSecretsTag(
   }
   const location = secretsLocations.find((each) => each === tag.Value);
   if (location === undefined)
-    throw tagError(`The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_KEEPER].join(', ')}.`);
+    throw tagError(
+      `The value of ${SECRETS_TAG} must be one of: ${[...secretsLocations, WITH_KEEPER].join(', ')}.`,
+    );
   return { secretsOn: { ...before, [location]: time }, ...(cluster && forgetKeeper(cluster)) };
 }

@@ -17,7 +17,11 @@ async function startCluster(t: TestContext) {
   const { parts, report, stored } = await start(t, {}, [hsmId, SECOND]);
   /** Applies all updates that are due, and returns the quorum in the row. */
   const settle = async (isRationed = false) => {
-    for (let step = progressOf(await stored(), parts, isRationed); step; step = progressOf(await stored(), parts, isRationed))
+    for (
+      let step = progressOf(await stored(), parts, isRationed);
+      step;
+      step = progressOf(await stored(), parts, isRationed)
+    )
       await parts.rows.commit(step.change);
     return (await stored()).value.quorum ?? undefined;
   };

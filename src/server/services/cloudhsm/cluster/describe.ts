@@ -58,7 +58,9 @@ export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHos
  * quorum tag that was given to CreateCluster is dropped, because only the HSMs can state a quorum.
  */
 export const tagsOf = ({ tags, start, device, quorum }: ClusterRecord) => [
-  ...tags.filter(({ Key }) => Key !== QUORUM_TAG).map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
+  ...tags
+    .filter(({ Key }) => Key !== QUORUM_TAG)
+    .map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
   ...(quorum ? [{ Key: QUORUM_TAG, Value: String(quorum.size) }] : []),
   // A cluster that was restored from a backup has a device without having been given the tag.
   ...(device === undefined || tags.some(({ Key }) => Key === DEVICE_TAG)

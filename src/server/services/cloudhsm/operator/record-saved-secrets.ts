@@ -24,11 +24,7 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
       );
       if (stored === undefined)
         throw new ServiceError('NotFoundException', `There is no HSM cluster ${ClusterId}.`);
-      const change = recordSecretsTag(
-        [{ Key: SECRETS_TAG, Value: 'server' }],
-        call.time,
-        stored.value,
-      );
+      const change = recordSecretsTag([{ Key: SECRETS_TAG, Value: 'server' }], call.time, stored.value);
       call.record.resources.push(rootArn(stored.value.account));
       await call.commit(putCluster(stored, change));
       return {};
