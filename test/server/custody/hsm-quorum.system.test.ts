@@ -57,7 +57,7 @@ test('the steps lead to the promised answer on the promised day, and ending the 
   const login = async (who: typeof ADMIN) => {
     const connection = await connect();
     connections.push(connection);
-    await connection.call('login', who);
+    await connection.call('login', { ...who, alone: false });
     return connection;
   };
   const advised = await ask();

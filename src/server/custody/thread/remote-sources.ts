@@ -32,6 +32,7 @@ export function remoteSources(
     moreMachines,
     stateOf: blocking('stateOf'),
     isUnattended: blocking('isUnattended'),
+    weakenQuorum: blocking('weakenQuorum'),
     isOtherHere: blocking('isOtherHere'),
     machine: later('clusterMachine'),
     copied: later('copied'),
