@@ -66,6 +66,7 @@ export class UntrustedPeer {
         this.onChanges(changes);
         return {};
       },
+      isExclusive: () => ({ isExclusive: false }),
       caughtUp: () => ({}),
     });
     this.#link = new HsmLink(secured, peerMessages, { routes, pauseWhenBlocked: true });

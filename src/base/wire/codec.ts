@@ -186,6 +186,15 @@ export const optional = <T>(field: Field<T>): OptionalField<T> => ({
   read: (reader) => (flag.read(reader) ? field.read(reader) : undefined),
 });
 
+/** Defines an optional field that ends a record. It has no presence flag, so earlier records stay valid. */
+export const trailing = <T>(field: Field<T>): OptionalField<T> => ({
+  optional: true,
+  write(writer, value) {
+    if (value !== undefined) field.write(writer, value);
+  },
+  read: (reader) => (reader.isAtEnd ? undefined : field.read(reader)),
+});
+
 type Fields = Record<string, Field<never> | Field<unknown>>;
 type OptionalNames<F> = { [K in keyof F]: F[K] extends OptionalField<infer _> ? K : never }[keyof F];
 type StructOf<F> = { readonly [K in Exclude<keyof F, OptionalNames<F>>]: FieldType<F[K]> } & {

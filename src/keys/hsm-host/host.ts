@@ -22,8 +22,9 @@ import type { Device } from './devices.ts';
 import { eraseHsmFiles, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
-import { leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
+import { agreedVersion } from './preshared-key.ts';
 import { RollbackMarks } from './rollback-marks.ts';
 
 /** The settings of a host that runs on a machine of its own. */
@@ -67,8 +68,8 @@ export class Host {
    * again.
    */
   readonly #removed = new Set<string>();
-  /** The connections of the server's nodes. */
-  readonly #nodes = new Set<HsmLink<typeof toFront>>();
+  /** The connections of the server's nodes, with the `agreedVersion` of each. */
+  readonly #nodes = new Map<HsmLink<typeof toFront>, number>();
   /** The one that made the latest claim. */
   #leader: HsmLink<typeof toFront> | undefined;
   #areClientsPaused = false;
@@ -93,12 +94,13 @@ export class Host {
 
   /** Serves the requests of one node of the server. */
   attach(socket: Socket): void {
+    const version = agreedVersion(socket);
     const routes = routesOf(toHost, {
       run: (request) => this.#run(request),
       describe: async ({ hsmId }) => {
         const hsm = this.#require(hsmId);
         await hsm.refresh();
-        return hsm.status();
+        return statusFor(version, hsm);
       },
       initialize: async ({ hsmId, certificate, trustAnchor }) => {
         const hsm = this.#require(hsmId);
@@ -136,7 +138,7 @@ export class Host {
       },
       report: ({ hsmId }) => {
         const hsm = this.#hsms.get(hsmId);
-        if (hsm !== undefined) sendStatus(link, hsm);
+        if (hsm !== undefined) sendStatus(link, statusFor(version, hsm));
         return {};
       },
       pauseClients: async ({ isPaused }) => {
@@ -162,7 +164,7 @@ export class Host {
       failed: (error) => this.#options.log('host-request-failed', errorOrigin(error)),
       closed: () => this.#nodes.delete(link),
     });
-    this.#nodes.add(link);
+    this.#nodes.set(link, version);
   }
 
   /** Passes the connection of the HSM `from` on another host to the HSM `hsmId`. */
@@ -262,7 +264,7 @@ export class Host {
   #changed(hsm: HostedHsm): void {
     // The HSM is still being constructed, or was removed.
     if (this.#hsms.get(hsm.id) !== hsm) return;
-    for (const node of this.#nodes) sendStatus(node, hsm);
+    for (const [node, version] of this.#nodes) sendStatus(node, statusFor(version, hsm));
     hsm.remotePeers.update();
     const members = this.#membersWith(hsm);
     this.#peers.update(members);
@@ -339,6 +341,10 @@ export class Host {
 /**
  * A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status.
  */
-function sendStatus(node: HsmLink<typeof toFront>, hsm: HostedHsm): void {
-  node.call('status', hsm.status()).catch(() => node.close());
+function sendStatus(node: HsmLink<typeof toFront>, status: HsmStatus): void {
+  node.call('status', status).catch(() => node.close());
 }
+
+/** A server before version 6 cannot decode a quorum. Version 0 is the server that started this host. */
+const statusFor = (version: number, hsm: HostedHsm): HsmStatus =>
+  version > 0 && version < 6 ? { ...hsm.status(), quorum: undefined } : hsm.status();

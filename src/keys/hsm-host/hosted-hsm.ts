@@ -141,6 +141,7 @@ export class HostedHsm {
       audit: known?.audit,
       fileBytes: this.fileBytes,
       unreached: [...this.remotePeers.unreached],
+      quorum: known?.quorum,
     };
   }
 

@@ -16,6 +16,7 @@ import {
   optional,
   struct,
   text,
+  trailing,
   u8,
   u32,
   u64,
@@ -23,6 +24,7 @@ import {
 import { define, empty } from '../../base/wire/link.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
+import { quorumStatus } from '../hsm/protocol/quorum.ts';
 import { backupTargets } from './backup-target.ts';
 
 /**
@@ -64,6 +66,7 @@ const backup = { backupId: id('backup') } as const;
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  * - `fileBytes`: the size of its files at the last health check.
+ * - `quorum`: absent if the cluster has none, if the HSM does not run, and before version 6 of the messages.
  */
 const status = {
   ...hsm,
@@ -89,6 +92,7 @@ const status = {
   unreached: list(text),
   audit: optional(auditHead),
   fileBytes: u64,
+  quorum: trailing(quorumStatus),
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;

@@ -27,7 +27,12 @@ export interface HostKind {
   readonly earlierVersions: readonly number[];
 }
 
-export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 5, earlierVersions: [4, 3] };
+export const HSM_HOST: HostKind = {
+  command: 'hsm-host',
+  noun: 'HSM',
+  version: 6,
+  earlierVersions: [5, 4, 3],
+};
 
 /** Returns the ALPN name of a version of the messages. */
 const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;

@@ -13,7 +13,7 @@ import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
 import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
-import { newUser } from './users/users.ts';
+import { newUser, withOwnPassword } from './users/users.ts';
 
 type NewCluster = ValueOf<'cluster'>;
 type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;
@@ -159,7 +159,7 @@ export async function activate(
   hostSecret: KeyObject,
 ): Promise<string> {
   const { ids, vault } = hsm.parts;
-  const admin = await newUser('admin', password);
+  const admin = withOwnPassword(await newUser('admin', password));
   // The HSM may have been erased or halted while the password was hashed.
   vault.store.requireOpen();
   // If the disk were full, the HSM would be activated, but its unlock code would be lost.

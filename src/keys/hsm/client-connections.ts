@@ -6,6 +6,7 @@
  * `#admit` checks that the HSM's state and the user's role allow it (protocol/messages.ts). Connections
  * without a login are limited in number, frame size and idle time, so that they cannot crowd out the users.
  */
+
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
@@ -28,6 +29,7 @@ import {
   refusalOpcodes,
   removals,
 } from './operations/operation.ts';
+import { quorumOperations } from './operations/quorum.ts';
 import { useOperations } from './operations/use.ts';
 import { userOperations } from './operations/users.ts';
 import { HsmError, NOT_LOGGED_IN } from './protocol/errors.ts';
@@ -38,10 +40,12 @@ import {
   MAX_FRAME_BEFORE_LOGIN,
   type MessageName,
   messages,
+  QUORUM_ALPN,
   type ReplyOf,
   type RequestOf,
 } from './protocol/messages.ts';
 import { HANDLE, hsmStates, MAX_SESSIONS, userRoles } from './protocol/values.ts';
+import { withGuard } from './quorum/guards.ts';
 import { Scheduler } from './scheduler.ts';
 import type { HsmStateMachine } from './state-machine.ts';
 import type { TlsIdentity } from './tls-identity.ts';
@@ -129,7 +133,11 @@ export class ClientConnections {
     }
     const source = sourceOf(remoteAddress);
     const { use, context } = this.#tlsContext();
-    const secured = new TLSSocket(socket, { isServer: true, secureContext: context, ALPNProtocols: [ALPN] });
+    const secured = new TLSSocket(socket, {
+      isServer: true,
+      secureContext: context,
+      ALPNProtocols: [QUORUM_ALPN, ALPN],
+    });
     if (!this.#limit.add(secured, source)) return;
     this.#open.add(secured);
     const timer = setTimeout(() => secured.destroy(), HANDSHAKE_MS).unref();
@@ -302,8 +310,9 @@ export class ClientConnections {
     for (const name of byCode.values()) {
       if (beforeLogin.some((each) => each === name)) continue;
       const opcode = refusalOpcodes[name];
-      const run: Run = (request, session) =>
+      const unguarded: Run = (request, session) =>
         (this.#operations()[name as AfterLogin] as Run)(request, session);
+      const run = withGuard(name, () => this.#machine.unlocked, unguarded);
       const audited: Run =
         opcode === undefined ? run : (request, session) => this.#audited(opcode, run, request, session);
       const isForKeyStore = keyStoreMessages.includes(name);
@@ -351,6 +360,7 @@ export class ClientConnections {
       const operations = {
         ...userOperations(hsm),
         ...clusterOperations(hsm, hooks),
+        ...quorumOperations(hsm),
         ...keyOperations(hsm),
         ...useOperations(hsm),
         ...objectOperations(hsm, this.#rsa),

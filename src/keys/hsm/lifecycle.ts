@@ -65,7 +65,7 @@ export interface HostHooks {
   mark(mark: RollbackMark): Promise<unknown>;
   changed(state: HsmState): void;
   /** The status has changed, but not the state. */
-  deviceChanged?(): void;
+  statusChanged?(): void;
   /** Resolves with a socket to the broker of the cluster's device. */
   connectBroker(): Promise<Socket>;
 }
@@ -152,10 +152,11 @@ export class Lifecycle {
       peers,
       sessions,
       mark: (mark) => this.#hooks.mark(mark),
+      quorumChanged: () => this.#hooks.statusChanged?.(),
       device: {
         name: parts.start.device,
         connect: () => this.#hooks.connectBroker(),
-        changed: () => this.#hooks.deviceChanged?.(),
+        changed: () => this.#hooks.statusChanged?.(),
       },
     });
     this.#current = { kind: 'open', state: 'opening', reason: '', parts, hsm };

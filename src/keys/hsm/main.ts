@@ -45,7 +45,7 @@ function run(log: Log, hostSecret: KeyObject): void {
       clients.refresh();
       report(state);
     },
-    deviceChanged: () => report(machine.state),
+    statusChanged: () => report(machine.state),
     connectBroker: () =>
       new Promise((resolve, reject) => {
         const fail = (error: unknown): void => {

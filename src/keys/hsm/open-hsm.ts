@@ -1,5 +1,6 @@
 /** Assembles the parts of an unlocked HSM, and closes them. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { signWith } from './certificates.ts';
 import type { RollbackMark } from './client/host-link.ts';
 import type { Vault } from './files/vault.ts';
@@ -8,6 +9,9 @@ import { Keys } from './keys/keys.ts';
 import { ReceiptQuota } from './keys/receipt-quota.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { Hsm } from './operations/operation.ts';
+import { isFull } from './protocol/errors.ts';
+import { quorumStatusOf } from './quorum/administrators.ts';
+import { Quorum } from './quorum/quorum.ts';
 import { RollbackMarkWriter } from './rollback-mark.ts';
 import { UnlockedHsm, type UnlockedHsmParts } from './unlocked-hsm.ts';
 import { Users } from './users/users.ts';
@@ -16,13 +20,15 @@ export interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'pee
   /** Sends a rollback mark to the host. */
   readonly mark: (mark: RollbackMark) => Promise<unknown>;
   readonly device: DeviceHooks;
+  /** Called when the quorum in the HSM's status has changed. */
+  readonly quorumChanged: () => void;
 }
 
 /**
  * Creates the services that operations use, and starts signing the audit log. The vault must already be
  * loaded.
  */
-export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
+export function openHsm(vault: Vault, { mark, device, quorumChanged, ...parts }: OpenParts): Hsm {
   const { audit, peers, sessions } = parts;
   const rollbackMark = new RollbackMarkWriter(
     () => ({ ...vault.store.log.end, changes: vault.sequence(vault.hsmId) }),
@@ -31,6 +37,8 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
   const flushMark = () => rollbackMark.flush();
   const hsm = new UnlockedHsm({ ...parts, vault, uses: new UseCounts(audit), flushMark });
   const keys = new Keys(hsm);
+  const quorum = new Quorum(hsm);
+  copyQuorumToSuperblock(vault);
   vault.changed = (kind, id) => {
     if (kind === 'attribute') keys.attributeChanged(id);
     if (kind === 'member') peers.closeUnapproved();
@@ -38,6 +46,9 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     if (kind === 'device') device.changed();
     // A session ends when its user's password changes, whichever member changed it.
     if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
+    if (kind === 'user' && vault.get('user', id) === undefined) quorum.forgetUser(id);
+    if (kind === 'quorum' && quorum.size === 1) quorum.clear();
+    if ((kind === 'user' || kind === 'quorum') && copyQuorumToSuperblock(vault)) quorumChanged();
   };
   audit.signWith((signed) => signWith(hsm.identity.key)(signed));
   return {
@@ -46,7 +57,21 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     keys,
     receipts: new ReceiptQuota(hsm, keys),
     device: new DeviceClient(hsm, device),
+    quorum,
   };
+}
+
+/** Updates what the HSM reports while it is locked. Returns whether that was outdated. */
+function copyQuorumToSuperblock(vault: Vault): boolean {
+  const quorum = quorumStatusOf(vault);
+  if (quorum === undefined || isDeepStrictEqual(quorum, vault.store.facts?.quorum)) return false;
+  try {
+    vault.store.update({ quorum });
+  } catch (error) {
+    // The change itself is stored. The next change of a user, or the next start, repeats the copy.
+    if (!isFull(error)) throw error;
+  }
+  return true;
 }
 
 /** Writes the counts that are only in memory to the audit log, and leaves the device. */

@@ -1,4 +1,5 @@
 /** The status that an HSM reports to its host. */
+
 import type { KeyObject } from 'node:crypto';
 import { spkiOfKey } from './certificates.ts';
 import type { HostReply } from './client/host-link.ts';
@@ -8,6 +9,7 @@ import { wasOutside } from './keys/keys.ts';
 import type { HsmParts } from './lifecycle.ts';
 import type { Hsm } from './operations/operation.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
+import { quorumStatusOf } from './quorum/administrators.ts';
 
 const NO_TAG = Buffer.alloc(16);
 
@@ -40,6 +42,7 @@ export function describe(
   { open, deviceProblem, facts, parts }: StatusSources,
 ): HostReply<'describe'> {
   const hsm = open?.hsm;
+  const quorum = hsm === undefined ? facts?.quorum : quorumStatusOf(hsm.vault);
   return {
     state: hsmStates.indexOf(state),
     mode,
@@ -59,5 +62,6 @@ export function describe(
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
     deviceProblem,
     audit: parts?.audit.head ?? { sequence: 0, hash: '' },
+    quorum: quorum?.size === 1 ? undefined : quorum,
   };
 }

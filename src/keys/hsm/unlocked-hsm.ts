@@ -89,6 +89,31 @@ export class UnlockedHsm {
     return this.#others().filter((id) => !reached.has(id));
   }
 
+  /**
+   * Runs a change while no other exclusive change runs on any member. Without this, two members could each
+   * delete an administrator, and together leave too few for the quorum.
+   *
+   * A member first sets its own flag, and then asks all others for theirs. Of two members that do so at once,
+   * at least one sees the other's flag and gives up. A member clears its flag only after it has sent its
+   * change, and links keep their order, so `change` sees every earlier exclusive change. A crash leaves no
+   * lock behind. Rejects with `members-down`, `busy`.
+   */
+  async exclusively(change: () => Promise<unknown>): Promise<void> {
+    const { peers } = this.parts;
+    const busy = () =>
+      new HsmError('busy', 'another client is changing the administrators or the quorum: try again');
+    this.requireAllMembers();
+    if (peers.isExclusive) throw busy();
+    peers.isExclusive = true;
+    try {
+      if (await peers.isAnotherExclusive()) throw busy();
+      this.requireAllMembers();
+      await change();
+    } finally {
+      peers.isExclusive = false;
+    }
+  }
+
   /** The members that have stored a change, this HSM first. */
   reached(missed: readonly string[]): readonly string[] {
     return [this.parts.ids.hsmId, ...this.#others()].filter((id) => !missed.includes(id));

@@ -206,6 +206,7 @@ export const results = {
   CKR_CURVE_NOT_SUPPORTED: 0x140,
   CKR_BUFFER_TOO_SMALL: 0x150,
   CKR_CRYPTOKI_ALREADY_INITIALIZED: 0x191,
+  CKR_FUNCTION_REJECTED: 0x200,
 } as const;
 
 /** The name of a return value other than CKR_OK, or its number in hexadecimal. */

@@ -3,6 +3,7 @@
  * (docs/internals/formats/hsm-protocol.md, "Members"); the others are local. Secrets are held as KeyObjects,
  * and serialized only for the store, a member or a backup.
  */
+
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import {
   bytes,
@@ -11,16 +12,17 @@ import {
   FrameError,
   flag,
   list,
-  type OptionalField,
   Reader,
   struct,
   text,
+  trailing,
   u8,
   u32,
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
 import { template } from '../protocol/attributes.ts';
+import { quorumSize } from '../protocol/quorum.ts';
 
 const privateKey: Field<KeyObject> = {
   write(writer, key) {
@@ -83,14 +85,6 @@ const extensionFields = struct({
   usageQuorum: u8,
 });
 
-/** The end of a record. It has no presence flag, so it costs nothing in a record without it. */
-const trailing = <T>(field: Field<T>): OptionalField<T> => ({
-  optional: true,
-  write(writer, value) {
-    if (value !== undefined) field.write(writer, value);
-  },
-  read: (reader) => (reader.isAtEnd ? undefined : field.read(reader)),
-});
 const extension = trailing(extensionFields);
 
 /**
@@ -128,7 +122,7 @@ export const kinds = {
   },
   /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */
   member: { number: 2, value: struct({ identity: bytes, approvedBy: text, approved: u64, receipt: bytes }) },
-  /** Keyed by name. `version` changes with every new password. */
+  /** Keyed by name. `version` changes with every new password (users/users.ts, `hasOwnPassword`). */
   user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
   /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
   lock: { number: 4, value: struct({ version: text }) },
@@ -165,6 +159,8 @@ export const kinds = {
   attribute: { number: 9, value: struct({ value: bytes }) },
   /** Keyed by `<hash of key material>/<scope>/<name>` (keys/earlier-rules.ts). No longer written. */
   restriction: { number: 10, value: struct({}) },
+  /** One object with id `quorum`, once a quorum was set. It has had at least this size since `since`. */
+  quorum: { number: 11, value: struct({ size: quorumSize, since: u64 }) },
   /** Not replicated: one object with id `identity`. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
   /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */

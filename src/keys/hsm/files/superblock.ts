@@ -2,6 +2,7 @@
  * The superblock (docs/internals/formats/hsm-store.md): the metadata that is readable without the storage
  * key.
  */
+
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import {
@@ -13,10 +14,12 @@ import {
   Reader,
   struct,
   text,
+  trailing,
   u8,
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
+import { quorumStatus } from '../protocol/quorum.ts';
 import type { StoreFile } from './file.ts';
 
 const superblock = struct({
@@ -44,6 +47,11 @@ const superblock = struct({
   log: struct({ start: u64, end: u64, records: u64, tag: bytes }),
   audit: struct({ sequence: u64, hash: text }),
   mac: bytes,
+  /**
+   * Present once the log may have an object of kind `quorum`. It is a copy for the status of a locked HSM,
+   * and decides nothing. Version 0.3.0 cannot parse a superblock that has it, and halts.
+   */
+  quorum: trailing(quorumStatus),
 });
 export type Superblock = FieldType<typeof superblock>;
 

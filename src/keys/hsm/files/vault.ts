@@ -9,9 +9,11 @@
  * A log that only grew would keep deleted keys for ever, so their records are overwritten in place.
  * Replication and rollback marks are left to the caller (UnlockedHsm.commit).
  */
+
 import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { change } from '../protocol/peer-messages.ts';
+import { quorumStatusOf } from '../quorum/administrators.ts';
 import type { LogRecord, RecordRef } from './log.ts';
 import {
   decodeValue,
@@ -189,7 +191,7 @@ export class Vault {
     const contents = all.map(({ kind, meta, value }) =>
       encodeChange({ ...meta, content: value === undefined ? NOTHING : encodeValue(kind, value as never) }),
     );
-    const refs = this.store.rewrite(facts, wrapsOf, contents);
+    const refs = this.store.rewrite({ ...facts, quorum: quorumStatusOf(this) }, wrapsOf, contents);
     for (const [index, held] of all.entries()) held.ref = refs[index];
     for (const content of contents) content.fill(0);
   }
@@ -212,6 +214,10 @@ export class Vault {
   #write(made: Change): void {
     // Read the value first: a record that cannot be read would look like tampering at the next start.
     const value = readValue(made);
+    // Version 0.3.0 would take this record for tampering, and might erase the HSM. So both slots of the
+    // superblock first get the field that makes it halt before it reads the log.
+    if (made.kind === kinds.quorum.number)
+      this.store.update({ quorum: this.store.facts?.quorum ?? { size: 1, since: 0, givenPasswords: 0 } });
     const encoded = encodeChange(made);
     const ref = this.store.append(encoded);
     encoded.fill(0);

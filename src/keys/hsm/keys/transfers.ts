@@ -1,7 +1,8 @@
 /**
  * Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a
- * client.
+ * client. Under a quorum, every export needs its approval.
  */
+
 import { createHash, type KeyObject } from 'node:crypto';
 import { isTemporaryKey } from '../../algorithms/key-wrap.ts';
 import { CKM } from '../../pkcs11/constants.ts';
@@ -18,6 +19,8 @@ import { HsmError, membersDown, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
+import { showKey, showRecipient } from '../quorum/actions.ts';
+import type { Approval, Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
 import { isEarlierHead, mayBeEarlierTemporaryKey } from './earlier-rules.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
@@ -122,20 +125,33 @@ export async function wrap(
     parts.keys.withMaterial(permitted.key).some(mayRefuse)
   )
     throw new HsmError('not-wrappable', EARLIER_PAIR);
-  const material = key.type === 'secret' ? key.export() : key.export({ type: 'pkcs8', format: 'der' });
-  const wrapped = cipher.canEncrypt(material.length) ? cipher.encrypt(material) : undefined;
-  material.fill(0);
-  if (wrapped === undefined) throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
-  const { key: under } = permitted;
-  const receipt = await recordExport(parts, session, 'WRAP_KEY', object, {
-    mechanism: cipher.name ?? '',
-    wrappingHandle,
-    ...(under.type === 'public' && {
-      wrappingKey: identityFingerprint(under.export({ type: 'spki', format: 'der' })),
-    }),
-    wrapped: sha256(wrapped),
+  const { vault } = parts.hsm;
+  const name = cipher.name ?? '';
+  const describe = (): Attempt => ({
+    action: {
+      type: 'export',
+      key: showKey(vault, object),
+      mechanism: name,
+      recipient: showRecipient(vault, wrapping),
+    },
   });
-  return { wrapped, receipt };
+  return parts.quorum.guard(session, describe, async (approval) => {
+    const material = key.type === 'secret' ? key.export() : key.export({ type: 'pkcs8', format: 'der' });
+    const wrapped = cipher.canEncrypt(material.length) ? cipher.encrypt(material) : undefined;
+    material.fill(0);
+    if (wrapped === undefined)
+      throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
+    const { key: under } = permitted;
+    const receipt = await recordExport(parts, session, 'WRAP_KEY', object, approval, {
+      mechanism: name,
+      wrappingHandle,
+      ...(under.type === 'public' && {
+        wrappingKey: identityFingerprint(under.export({ type: 'spki', format: 'der' })),
+      }),
+      wrapped: sha256(wrapped),
+    });
+    return { wrapped, receipt };
+  });
 }
 
 /**
@@ -155,11 +171,12 @@ export async function reveal(
     parts.keys.isTransient(object);
   if (!isExempt) {
     parts.hsm.vault.store.requireSpace();
-    await recordExport(parts, session, 'READ_KEY', object, {
-      mechanism: 'CLEAR',
-      wrappingHandle: '',
-      wrapped: sha256(object.lineage),
-    });
+    const how = { mechanism: 'CLEAR', wrappingHandle: '', wrapped: sha256(object.lineage) };
+    await parts.quorum.guard(
+      session,
+      () => ({ action: { type: 'export', key: showKey(parts.hsm.vault, object), mechanism: how.mechanism } }),
+      (approval) => recordExport(parts, session, 'READ_KEY', object, approval, how),
+    );
   }
   return unsafeSecretValues(inSoftware(object));
 }
@@ -169,6 +186,7 @@ async function recordExport(
   { user }: Session,
   opcode: Opcode,
   object: HsmObject,
+  approval: Approval,
   how: HowExported,
 ): Promise<Uint8Array> {
   const id = receiptPrefix(object) + how.wrapped;
@@ -179,11 +197,20 @@ async function recordExport(
   else if (!isKnown && keys.isTransient(object)) keys.leftUnrecorded.add(object.material);
   // Every member must store the receipt, because any one of them may outlive the others.
   hsm.requireAllMembers();
-  const { wrappingKey: _, ...details } = how;
+  const { wrappingKey: _, ...details } = { ...how, ...approval };
   const audit = hsm.audit.write(opcode, { user, key: object.handle, details });
   const usage = valueAt(keyUsages, object.usage, 'usage');
   const bound = keys.protectionOf(object) === 'trusted-wrap' && ({ isTrustedWrap: true } as const);
-  const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how, ...bound });
+  const receipt = hsm.receipt({
+    type: 'export',
+    ...statedKey(object),
+    user,
+    audit,
+    usage,
+    ...how,
+    ...bound,
+    ...approval,
+  });
   const missed = await hsm.commit(() => {
     if (isToStore) hsm.vault.put('export', id, { receipt });
   });

@@ -14,11 +14,12 @@ import { routesOf } from '../../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { Change } from '../files/vault.ts';
 import { peerChain, spkiOf } from '../protocol/chain.ts';
-import { HsmError } from '../protocol/errors.ts';
+import { HsmError, membersDown } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import {
   CHANGE_OVERHEAD,
   CHANGES_MAX,
+  OLDEST_PEER_VERSION,
   PEER_ALPN,
   PEER_VERSION,
   peerMessages,
@@ -72,6 +73,8 @@ export interface PeerLinkHandlers {
 type PeerLink = HsmLink<typeof peerMessages>;
 interface Peer extends Sender {
   readonly link: PeerLink;
+  /** The newest version of the protocol that the other end supports. */
+  version: number;
   /** New changes are sent as soon as they are made. */
   following: boolean;
   /** The last change of this HSM that was sent. */
@@ -84,6 +87,8 @@ interface Peer extends Sender {
 
 /** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
 export class PeerLinks {
+  /** The answer to the members' question of this name. */
+  isExclusive = false;
   readonly #handlers: PeerLinkHandlers;
   readonly #log: Log;
   readonly #peers = new Map<string, Peer>();
@@ -101,6 +106,22 @@ export class PeerLinks {
 
   get live(): readonly string[] {
     return [...this.#peers.keys()].filter((id) => this.isLive(id));
+  }
+
+  /** The connected members that cannot store a quorum. */
+  get outdated(): readonly string[] {
+    return [...this.#peers].flatMap(([id, { version }]) => (version === OLDEST_PEER_VERSION ? id : []));
+  }
+
+  /** Asks the connected members whether one is making an exclusive change. Rejects with `members-down`. */
+  async isAnotherExclusive(): Promise<boolean> {
+    const asked = [...this.#peers.values()].filter(({ version }) => version > OLDEST_PEER_VERSION);
+    const replies = await Promise.all(
+      asked.map(({ hsmId, link }) =>
+        link.call('isExclusive', {}).catch(() => Promise.reject(membersDown([hsmId]))),
+      ),
+    );
+    return replies.some(({ isExclusive }) => isExclusive);
   }
 
   /** Authenticates the member over a socket. The link replaces an older one. */
@@ -185,6 +206,7 @@ export class PeerLinks {
           throw new HsmError('refused', 'the peer has joined another cluster');
         }
         this.#check(request, hsmId);
+        peer.version = request.version;
         setImmediate(() => this.#follow(peer, new Map(request.held.map((h) => [h.origin, h.sequence]))));
         return {};
       },
@@ -199,6 +221,7 @@ export class PeerLinks {
         peer.gotAll = true;
         return {};
       },
+      isExclusive: () => ({ isExclusive: this.isExclusive }),
     });
     const link: PeerLink = new HsmLink(socket, peerMessages, {
       routes,
@@ -210,6 +233,7 @@ export class PeerLinks {
     const peer: Peer = {
       ...sender,
       link,
+      version: OLDEST_PEER_VERSION,
       following: false,
       lastSent: 0,
       stored: Promise.resolve(),
@@ -233,7 +257,7 @@ export class PeerLinks {
     hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
     hsmId: string,
   ): void {
-    if (hello.version < PEER_VERSION)
+    if (hello.version < OLDEST_PEER_VERSION)
       throw new HsmError('refused', `version ${hello.version} of the member protocol is not supported`);
     if (hello.clusterId !== this.#handlers.clusterId || hello.hsmId !== hsmId)
       throw new HsmError('refused', 'the peer is not the expected HSM');

@@ -1,7 +1,8 @@
 /** The handlers that create, find, read, change and copy the objects of PKCS #11. */
+
 import { CKA, CKC_X_509, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Material } from '../files/objects.ts';
-import { inSoftware, isStored, newHandle } from '../keys/keys.ts';
+import { inSoftware, isStored, type Keys, newHandle } from '../keys/keys.ts';
 import { addObjects, newObject, reveal } from '../keys/transfers.ts';
 import {
   type Attributes,
@@ -30,6 +31,7 @@ import { changesTo, mechanismFor, newRecord, withChanges } from '../objects/rule
 import { type AttributeName, attributeName, encodeAttribute } from '../protocol/attributes.ts';
 import { HsmError, membersDown } from '../protocol/errors.ts';
 import { schemes } from '../protocol/mechanisms.ts';
+import type { RequestOf } from '../protocol/messages.ts';
 import { keyUsages } from '../protocol/values.ts';
 import type { Hsm, Operations } from './operation.ts';
 
@@ -157,19 +159,7 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
     },
 
     async trustKey({ handle, template, trusted }, { user }) {
-      requireSize(template);
-      const found = keys
-        .allStored()
-        .filter(
-          (each) =>
-            (handle === '' || each.handle === handle) &&
-            each.attributes.has('WRAP') &&
-            matches(each.attributes, template),
-        );
-      const [object] = found;
-      if (object === undefined) throw new HsmError('not-found', 'no stored public or secret key matches');
-      if (found.length > 1)
-        throw new HsmError('refused', `${found.length} keys match: name one by its reference`);
+      const object = findWrappingKey(keys, { handle, template });
       const unwrapping = trusted
         ? keys.withMaterial(inSoftware(object)).filter((each) => each.material.type !== 'public')
         : [];
@@ -197,6 +187,27 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
       return { handle: object.handle, unwrapTemplates };
     },
   };
+}
+
+/** Returns the only stored key that `trustKey` names. Throws `not-found`, `refused`. */
+export function findWrappingKey(
+  keys: Keys,
+  { handle, template }: Omit<RequestOf<'trustKey'>, 'trusted'>,
+): HsmObject {
+  requireSize(template);
+  const found = keys
+    .allStored()
+    .filter(
+      (each) =>
+        (handle === '' || each.handle === handle) &&
+        each.attributes.has('WRAP') &&
+        matches(each.attributes, template),
+    );
+  const [object] = found;
+  if (object === undefined) throw new HsmError('not-found', 'no stored public or secret key matches');
+  if (found.length > 1)
+    throw new HsmError('refused', `${found.length} keys match: name one by its reference`);
+  return object;
 }
 
 /** Builds the material of an object that arrives in clear, and removes its components from `given`. */

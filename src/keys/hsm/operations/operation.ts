@@ -1,10 +1,12 @@
 /** The handlers of messages, and the audit log entries of refused ones. */
+
 import type { DeviceClient } from '../keys/device.ts';
 import type { Keys } from '../keys/keys.ts';
 import type { ReceiptQuota } from '../keys/receipt-quota.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../protocol/messages.ts';
+import type { Quorum } from '../quorum/quorum.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
 import type { Users } from '../users/users.ts';
@@ -15,6 +17,7 @@ export interface Hsm {
   readonly keys: Keys;
   readonly receipts: ReceiptQuota;
   readonly device: DeviceClient;
+  readonly quorum: Quorum;
 }
 
 /** Handlers by message name. Each gets a session of a role that may send the message. */
@@ -37,6 +40,8 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   renewCertificate: 'RENEW_CERTIFICATE',
   setMode: 'SET_MODE',
   setTamperAnswer: 'SET_TAMPER_ANSWER',
+  setQuorum: 'SET_QUORUM',
+  approveRequest: 'APPROVE_REQUEST',
   setDevicePin: 'SET_DEVICE_PIN',
   zeroize: 'ZEROIZE',
   generateKey: 'GENERATE_KEY',

@@ -1,13 +1,21 @@
 import { HsmError } from '../protocol/errors.ts';
 import { type UserRole, userRoles } from '../protocol/values.ts';
+import { isAdministrator, requireSpareAdministrator } from '../quorum/administrators.ts';
 import type { Session } from '../users/sessions.ts';
-import { checkCredentials, newUser, withoutPassword } from '../users/users.ts';
+import {
+  checkCredentials,
+  hasOwnPassword,
+  isPasswordOf,
+  newUser,
+  withOwnPassword,
+  withoutPassword,
+} from '../users/users.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
 
 type Names = 'createUser' | 'deleteUser' | 'listUsers' | 'changePassword' | 'discardPassword';
 
 /** Returns the handlers that manage users and their passwords. */
-export function userOperations({ hsm, users }: Hsm): Operations<Names> {
+export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
   const { vault, audit } = hsm;
   const { sessions } = hsm.parts;
 
@@ -34,13 +42,37 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
     for (const [id] of vault.entries('share')) if (id.endsWith(`/${user}`)) vault.remove('share', id);
   };
 
+  const removeUser = async (user: string, by: Session): Promise<void> => {
+    users.get(user);
+    const owned = [...vault.entries('key')].filter(([, { owner }]) => owner === user).length;
+    if (owned > 0) throw new HsmError('refused', `the user owns ${owned} keys, which would have no owner`);
+    audit.write('DELETE_USER', { user: by.user, details: { name: user } });
+    await hsm.commit(() => {
+      vault.remove('user', user);
+      removeShares(user);
+    });
+  };
+
+  /** This needs all members even without a quorum, because an absent member may just have set one. */
+  const removeAdministrator = (user: string, by: Session): Promise<void> => {
+    const { size } = quorum;
+    return hsm.exclusively(() => {
+      sessions.requireOpen(by);
+      quorum.requireSize(size);
+      requireSpareAdministrator(vault);
+      return removeUser(user, by);
+    });
+  };
+
   return {
     async createUser({ user, role, password }, session) {
       checkCredentials(user, password);
       const chosen = valueAt(userRoles, role, 'role');
       if (chosen === 'appliance') throw new HsmError('refused', 'appliance users are the HSMs themselves');
+      const { size } = quorum;
       const made = await newUser(chosen, password);
       sessions.requireOpen(session);
+      quorum.requireSize(size);
       if (vault.get('user', user) !== undefined) throw new HsmError('exists', `user ${user} already exists`);
       users.requireQuota();
       audit.write('CREATE_USER', { user: session.user, details: { name: user, role: chosen } });
@@ -54,15 +86,9 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
     },
 
     async deleteUser({ user }, session) {
-      users.get(user);
       if (user === session.user) throw new HsmError('refused', 'a user cannot delete itself');
-      const owned = [...vault.entries('key')].filter(([, { owner }]) => owner === user).length;
-      if (owned > 0) throw new HsmError('refused', `the user owns ${owned} keys, which would have no owner`);
-      audit.write('DELETE_USER', { user: session.user, details: { name: user } });
-      await hsm.commit(() => {
-        vault.remove('user', user);
-        removeShares(user);
-      });
+      if (isAdministrator(users.get(user))) await removeAdministrator(user, session);
+      else await removeUser(user, session);
       return {};
     },
 
@@ -79,12 +105,20 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
 
     async changePassword({ user, password }, session) {
       checkCredentials(user, password);
-      const { role, version } = users.get(user);
+      const before = users.get(user);
       if (user !== session.user && session.role !== 'admin')
         throw new HsmError('not-allowed', 'only an administrator may change the password of another user');
-      const changed = await newUser(valueAt(userRoles, role, 'role'), password);
+      const { size } = quorum;
+      const made = await newUser(valueAt(userRoles, before.role, 'role'), password);
+      // An administrator that enters the password that it was given has not made it its own.
+      const isOwn =
+        user === session.user &&
+        isAdministrator(before) &&
+        (hasOwnPassword(before) || !(await isPasswordOf(before, password)));
+      const changed = isOwn ? withOwnPassword(made) : made;
       sessions.requireOpen(session);
-      if (users.get(user).version !== version)
+      if (user !== session.user) quorum.requireSize(size);
+      if (users.get(user).version !== before.version)
         throw new HsmError('state', 'another client changed the user at the same time: try again');
       const entry = audit.write('CHANGE_PASSWORD', { user: session.user, details: { name: user } });
       // The session that changes its own password continues. All other sessions of the user end.

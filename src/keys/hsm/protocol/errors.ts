@@ -16,8 +16,9 @@
  * - `full`: the disk is full or a quota is reached.
  * - `tampered`: stored data was altered.
  * - `device`: the device that holds the cluster's keys cannot be used.
+ * - `needs-approval`: the request waits for a quorum of administrators. The message has its id.
  *
- * The codes after `device` concern objects and mechanisms. `pkcs11Results` gives their meaning.
+ * The other codes concern objects and mechanisms. `pkcs11Results` gives their meaning.
  */
 import { CodedError } from '../../../base/errors.ts';
 import type { results } from '../../pkcs11/constants.ts';
@@ -58,6 +59,7 @@ export const hsmErrorCodes = [
   'ciphertext-length',
   'invalid-signature',
   'signature-length',
+  'needs-approval',
 ] as const;
 /**
  * Adds the codes that arise on the client side.
@@ -108,6 +110,7 @@ export const pkcs11Results: Readonly<Record<HsmErrorCode, keyof typeof results>>
   'ciphertext-length': 'CKR_ENCRYPTED_DATA_LEN_RANGE',
   'invalid-signature': 'CKR_SIGNATURE_INVALID',
   'signature-length': 'CKR_SIGNATURE_LEN_RANGE',
+  'needs-approval': 'CKR_FUNCTION_REJECTED',
 };
 
 /**

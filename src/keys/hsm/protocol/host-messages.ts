@@ -2,6 +2,7 @@
  * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message
  * contains a key in clear; the key of a backup is wrapped like the storage key.
  */
+
 import {
   bytes,
   checked,
@@ -15,6 +16,7 @@ import {
   u64,
 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
+import { quorumStatus } from './quorum.ts';
 import { HANDLE, isTime, LINEAGE } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
@@ -97,6 +99,8 @@ export const toHsm = {
       /** Why the cluster's device cannot be used; otherwise empty. */
       deviceProblem: text,
       audit: auditHead,
+      /** Absent if there is no quorum. A locked HSM reads it from its superblock. */
+      quorum: optional(quorumStatus),
     }),
   ),
   /**

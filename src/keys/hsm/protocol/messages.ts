@@ -5,15 +5,20 @@
  *
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM
  * must be in. Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
+ * quorum/guards.ts states for each message whether it needs the approval of a quorum.
  */
+
 import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
 import { define as defineMessage, empty, type Form } from '../../../base/wire/link.ts';
 import { template } from './attributes.ts';
 import { mechanism } from './mechanisms.ts';
+import { pendingRequest, quorumDescription, REQUESTS_PAGE } from './quorum.ts';
 import { keyInfo, memberInfo, userInfo } from './values.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
 export const ALPN = 'lockholm-hsm/1';
+/** Version 2 adds `quorumMessages`. Both ends offer both versions, and prefer this one. */
+export const QUORUM_ALPN = 'lockholm-hsm/2';
 
 export type Who = 'anyone' | 'user' | 'admin' | 'crypto-user';
 export type When = 'any' | 'locked' | 'initialized' | 'active';
@@ -162,6 +167,21 @@ export const messages = {
    * Tries the PIN once on the cluster's device, and stores it if it is right. Returns the name of the device.
    */
   setDevicePin: define(29, 'admin', 'active', struct({ pin: text }), struct({ device: text })),
+
+  // The quorum of administrators (docs/internals/formats/hsm-quorum.md).
+  describeQuorum: define(41, 'user', 'active', empty, quorumDescription),
+  /** `size`: the number of administrators that must agree, at most MAX_QUORUM. 1 turns the quorum off. */
+  setQuorum: define(42, 'admin', 'active', struct({ size: u8 }), empty),
+  /** A page of this HSM's pending requests, in the order of ids. A crypto user gets only its own. */
+  listRequests: define(
+    43,
+    'user',
+    'active',
+    struct({ after: text }),
+    struct({ requests: list(pendingRequest, REQUESTS_PAGE) }),
+  ),
+  /** `not-found`: the request is on another member, was carried out, or has expired. */
+  approveRequest: define(44, 'admin', 'active', struct({ id: text }), struct({ request: pendingRequest })),
 
   // Keys. `usage` indexes keyUsages.
   generateKey: define(
@@ -407,6 +427,14 @@ export type Messages = typeof messages;
 export type MessageName = keyof Messages;
 export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>;
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
+
+/** An HSM of version 0.3.0 closes the connection if it gets one of these. */
+export const quorumMessages: ReadonlySet<MessageName> = new Set([
+  'describeQuorum',
+  'setQuorum',
+  'listRequests',
+  'approveRequest',
+]);
 
 /** Messages from this code on are for applications, and wait while key stores are busy. */
 export const FIRST_APPLICATION_CODE = messages.createObject.code;

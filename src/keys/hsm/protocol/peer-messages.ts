@@ -26,7 +26,9 @@ export const change = {
 } as const;
 
 /** The newest version of this protocol that is supported. */
-export const PEER_VERSION = 1;
+export const PEER_VERSION = 2;
+/** The version of Lockholm 0.3.0. It has neither `isExclusive` nor objects of kind `quorum`. */
+export const OLDEST_PEER_VERSION = 1;
 
 export const peerMessages = {
   /**
@@ -54,6 +56,8 @@ export const peerMessages = {
    * at that time. Changes that the other end still does not have were replaced by newer ones.
    */
   caughtUp: define(3, struct({ held }), empty),
+  /** Whether the other end is making a change that excludes others (unlocked-hsm.ts, `exclusively`). */
+  isExclusive: define(4, empty, struct({ isExclusive: flag })),
 } as const;
 
 export const CHANGES_MAX = 256 * 1024;

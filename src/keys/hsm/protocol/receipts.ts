@@ -54,6 +54,8 @@ export interface ExportStatement extends Stated, OfKey {
   readonly wrapped: string;
   /** The stored key was generated with CKA_WRAP_WITH_TRUSTED, so it has only ever left under trusted keys. */
   readonly isTrustedWrap?: true;
+  /** The administrators who approved the export, sorted. Absent if the cluster had no quorum. */
+  readonly approvers?: readonly string[];
 }
 /**
  * The material was erased on the members `erased`. Members in `notReached` erase it when they are connected

@@ -1,0 +1,24 @@
+/** Helps clients with requests that need the approval of a quorum (docs/internals/formats/hsm-quorum.md). */
+import { HsmError } from '../protocol/errors.ts';
+import { type PendingRequest, REQUESTS_PAGE } from '../protocol/quorum.ts';
+import type { HsmConnection } from './connection.ts';
+
+/** Returns the id of the pending request if the error is `needs-approval`, and otherwise undefined. */
+export function requestIdOf(error: unknown): string | undefined {
+  if (!(error instanceof HsmError) || error.code !== 'needs-approval') return undefined;
+  return /^request ([0-9a-f]{12}) /.exec(error.message)?.[1];
+}
+
+/**
+ * Returns the requests that this HSM holds, oldest first: all for an administrator, and its own for a crypto
+ * user. Each member of a cluster holds other requests, and an HSM of version 0.3.0 holds none.
+ */
+export async function pendingRequests(connection: HsmConnection): Promise<readonly PendingRequest[]> {
+  if (!connection.hasQuorums) return [];
+  const all: PendingRequest[] = [];
+  for (;;) {
+    const { requests } = await connection.call('listRequests', { after: all.at(-1)?.id ?? '' });
+    all.push(...requests);
+    if (requests.length < REQUESTS_PAGE) return all.sort((a, b) => a.created - b.created);
+  }
+}

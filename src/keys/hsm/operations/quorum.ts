@@ -1,0 +1,47 @@
+/** The handlers that set the quorum, and that list and approve pending requests. */
+import { HsmError, membersDown } from '../protocol/errors.ts';
+import { MAX_QUORUM, REQUESTS_PAGE } from '../protocol/quorum.ts';
+import { describeQuorum, requireAdministratorsFor } from '../quorum/administrators.ts';
+import type { Hsm, Operations } from './operation.ts';
+
+type Names = 'describeQuorum' | 'setQuorum' | 'listRequests' | 'approveRequest';
+
+export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
+  const { vault, audit } = hsm;
+  const { peers, sessions } = hsm.parts;
+
+  return {
+    describeQuorum: () => describeQuorum(vault),
+
+    async setQuorum({ size }, session) {
+      checkQuorumSize(size);
+      const before = describeQuorum(vault);
+      await hsm.exclusively(async () => {
+        sessions.requireOpen(session);
+        quorum.requireSize(before.size);
+        requireAdministratorsFor(vault, size);
+        if (size === before.size) return;
+        if (peers.outdated.length > 0)
+          throw new HsmError(
+            'refused',
+            `these members run a version of Lockholm without quorums, so upgrade them first: ${peers.outdated.join(', ')}`,
+          );
+        audit.write('SET_QUORUM', { user: session.user, details: { size } });
+        const since = size > before.size ? Date.now() : before.since;
+        const missed = await hsm.commit(() => vault.put('quorum', 'quorum', { size, since }));
+        if (missed.length > 0) throw membersDown(missed);
+      });
+      return {};
+    },
+
+    listRequests: ({ after }, session) => ({ requests: quorum.list(session, after, REQUESTS_PAGE) }),
+
+    approveRequest: ({ id }, session) => ({ request: quorum.approve(session, id) }),
+  };
+}
+
+/** Throws `refused`. */
+export function checkQuorumSize(size: number): void {
+  if (size < 1 || size > MAX_QUORUM)
+    throw new HsmError('refused', `a quorum has 2 to ${MAX_QUORUM} administrators, and 1 turns it off`);
+}

@@ -1,0 +1,52 @@
+/** Describes guarded actions for approvers and for the audit log, from what the HSM itself holds. */
+import type { AuditFacts } from '../files/audit-log.ts';
+import type { Vault } from '../files/vault.ts';
+import { publicKeyOf } from '../objects/material.ts';
+import type { HsmObject } from '../objects/object.ts';
+import { valueAt } from '../operations/operation.ts';
+import { identityFingerprint } from '../protocol/chain.ts';
+import type { Action, KeyShown } from '../protocol/quorum.ts';
+import { keyOrigins } from '../protocol/values.ts';
+
+/** The owner can relabel and copy a key, so the approver also sees the label that it began with. */
+export function showKey(vault: Vault, key: HsmObject): KeyShown {
+  const { handle, lineage, label, owner, neverExtractable, extension } = key;
+  const first = vault.get('key', extension?.original || handle) ?? (extension?.original ? undefined : key);
+  return {
+    handle,
+    lineage,
+    label,
+    firstLabel: first?.label ?? '',
+    owner,
+    origin: valueAt(keyOrigins, key.origin, 'origin'),
+    neverExtractable,
+    fingerprint: fingerprintOf(key),
+  };
+}
+
+/**
+ * A client imports a recipient's public key again for each attempt, and can give it any label. So only its
+ * fingerprint identifies it.
+ */
+export function showRecipient(vault: Vault, key: HsmObject): KeyShown {
+  if (key.material.type !== 'public') return showKey(vault, key);
+  const unnamed = { handle: '', lineage: '', label: '', firstLabel: '', owner: '' };
+  return { ...unnamed, origin: 'imported', neverExtractable: false, fingerprint: fingerprintOf(key) };
+}
+
+function fingerprintOf({ material }: HsmObject): string {
+  if (material.type !== 'public' && material.type !== 'private') return '';
+  return identityFingerprint(publicKeyOf(material).export({ type: 'spki', format: 'der' }));
+}
+
+/** Returns the details of the audit log's entry about a new request. */
+export function auditDetailsOf(action: Action): NonNullable<AuditFacts['details']> {
+  if (action.type === 'export') {
+    const { type, key, mechanism, recipient } = action;
+    const to = recipient && { recipient: recipient.fingerprint || recipient.handle };
+    return { type, handle: key.handle, lineage: key.lineage, mechanism, ...to };
+  }
+  if (action.type === 'trustKey')
+    return { type: action.type, handle: action.key.handle, trusted: action.trusted };
+  return { ...action };
+}

@@ -1,0 +1,51 @@
+/** Reads the quorum and the administrators from the vault. */
+import type { Vault } from '../files/vault.ts';
+import { HsmError } from '../protocol/errors.ts';
+import type { QuorumDescription, QuorumStatus } from '../protocol/quorum.ts';
+import { userRoles } from '../protocol/values.ts';
+import { hasOwnPassword, type User } from '../users/users.ts';
+
+export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';
+
+/** The administrators are sorted by name. */
+export function describeQuorum(vault: Vault): QuorumDescription {
+  const administrators = [...vault.entries('user')]
+    .filter(([, user]) => isAdministrator(user))
+    .map(([name, user]) => ({ user: name, hasOwnPassword: hasOwnPassword(user) }))
+    .sort((a, b) => (a.user < b.user ? -1 : 1));
+  return { size: 1, since: 0, ...vault.get('quorum', 'quorum'), administrators };
+}
+
+/** Returns undefined if the cluster has never had a quorum. */
+export function quorumStatusOf(vault: Vault): QuorumStatus | undefined {
+  if (vault.get('quorum', 'quorum') === undefined) return undefined;
+  const { size, since, administrators } = describeQuorum(vault);
+  return { size, since, givenPasswords: administrators.filter((each) => !each.hasOwnPassword).length };
+}
+
+/** Throws `refused` unless the cluster has more than `size` administrators, each with its own password. */
+export function requireAdministratorsFor(vault: Vault, size: number): void {
+  if (size === 1) return;
+  const { administrators } = describeQuorum(vault);
+  if (administrators.length <= size)
+    throw new HsmError(
+      'refused',
+      `a quorum of ${size} needs at least ${size + 1} administrators, so that one lost password does not lock the others out, and the cluster has ${administrators.length}`,
+    );
+  const given = administrators.filter((each) => !each.hasOwnPassword).map(({ user }) => user);
+  if (given.length > 0)
+    throw new HsmError(
+      'refused',
+      `another person may know the password of ${given.join(', ')}: each must log in and choose a new one with lockholm hsm user change-password`,
+    );
+}
+
+/** Throws `refused` unless there would still be more administrators than the quorum without one of them. */
+export function requireSpareAdministrator(vault: Vault): void {
+  const { size, administrators } = describeQuorum(vault);
+  if (size > 1 && administrators.length - 1 <= size)
+    throw new HsmError(
+      'refused',
+      `a quorum of ${size} needs at least ${size + 1} administrators: create another one first, or lower the quorum`,
+    );
+}
