@@ -24,7 +24,7 @@ import {
 import { define, empty } from '../../base/wire/link.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
-import { quorumStatus } from '../hsm/protocol/quorum.ts';
+import { quorumStatus } from '../hsm/protocol/values.ts';
 import { backupTargets } from './backup-target.ts';
 
 /**

@@ -22,7 +22,7 @@ import {
   Writer,
 } from '../../../base/wire/codec.ts';
 import { template } from '../protocol/attributes.ts';
-import { quorumSize } from '../protocol/quorum.ts';
+import { quorumSize } from '../protocol/values.ts';
 
 const privateKey: Field<KeyObject> = {
   write(writer, key) {

@@ -19,7 +19,7 @@ import {
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
-import { quorumStatus } from '../protocol/quorum.ts';
+import { quorumStatus } from '../protocol/values.ts';
 import type { StoreFile } from './file.ts';
 
 const superblock = struct({

@@ -16,7 +16,7 @@ import {
   u64,
 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
-import { quorumStatus } from './quorum.ts';
+import { quorumStatus } from './values.ts';
 import { HANDLE, isTime, LINEAGE } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */

@@ -10,13 +10,10 @@ import {
   struct,
   text,
   u8,
-  u32,
   u64,
 } from '../../../base/wire/codec.ts';
-import { isTime, keyOrigins, MAX_USERS, modes, tamperAnswers, userRoles } from './values.ts';
+import { isTime, keyOrigins, MAX_USERS, modes, quorumSize, tamperAnswers, userRoles } from './values.ts';
 
-/** CloudHSM's quorums have the same limit. A size of 1 means that there is no quorum. */
-export const MAX_QUORUM = 8;
 /** A request and its approvals expire this long after the first attempt. */
 export const REQUEST_LIFETIME_MS = 24 * 60 * 60 * 1000;
 export const MAX_REQUESTS_OF_USER = 16;
@@ -24,7 +21,6 @@ export const MAX_REQUESTS_OF_USER = 16;
 export const REQUESTS_PAGE = 50;
 
 const time = checked(u64, 'time', isTime);
-export const quorumSize = checked(u8, 'size of a quorum', (size) => size >= 1 && size <= MAX_QUORUM);
 
 /** Defines a field that is one of `names`, encoded as its index. */
 const oneOf = <Name extends string>(names: readonly Name[]): Field<Name> => ({
@@ -35,14 +31,6 @@ const oneOf = <Name extends string>(names: readonly Name[]): Field<Name> => ({
     return name;
   },
 });
-
-/**
- * What an HSM tells its host about the quorum.
- * - `since`: the quorum has had at least this size since then, in milliseconds since 1970.
- * - `givenPasswords`: the number of administrators whose password another administrator may know.
- */
-export const quorumStatus = struct({ size: quorumSize, since: time, givenPasswords: u32 });
-export type QuorumStatus = FieldType<typeof quorumStatus>;
 
 /** `hasOwnPassword`: the administrator chose its present password, logged in as itself. */
 export const quorumDescription = struct({

@@ -1,5 +1,5 @@
 /** The values in messages, and their limits. */
-import { bytes, flag, list, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
+import { bytes, checked, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
 
 /**
  * The states of an HSM.
@@ -149,3 +149,15 @@ export const MAX_EXPORTS_OF_USER = 1000;
 export const ROUTINE_PART_OF_QUOTA = 1 / 5;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
 export const MAX_SESSIONS = 900;
+
+/** CloudHSM's quorums have the same limit. A size of 1 means that there is no quorum. */
+export const MAX_QUORUM = 8;
+export const quorumSize = checked(u8, 'size of a quorum', (size) => size >= 1 && size <= MAX_QUORUM);
+
+/**
+ * What an HSM reports to its host about the quorum.
+ * - `since`: the quorum has had at least this size since then, in milliseconds since 1970.
+ * - `givenPasswords`: the number of administrators whose password another administrator may know.
+ */
+export const quorumStatus = struct({ size: quorumSize, since: checked(u64, 'time', isTime), givenPasswords: u32 });
+export type QuorumStatus = FieldType<typeof quorumStatus>;

@@ -1,8 +1,8 @@
 /** Reads the quorum and the administrators from the vault. */
 import type { Vault } from '../files/vault.ts';
 import { HsmError } from '../protocol/errors.ts';
-import type { QuorumDescription, QuorumStatus } from '../protocol/quorum.ts';
-import { userRoles } from '../protocol/values.ts';
+import type { QuorumDescription } from '../protocol/quorum.ts';
+import { type QuorumStatus, userRoles } from '../protocol/values.ts';
 import { hasOwnPassword, type User } from '../users/users.ts';
 
 export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';

@@ -19,7 +19,7 @@ import type { Attempt } from './quorum.ts';
  * - `open`: the message needs no approval.
  * - `export`: it can export a key, and keys/transfers.ts guards each export.
  * - A function returns what must be approved, or undefined if this request needs no approval. It is called
- *   only under a quorum. It refuses what is plainly invalid, so that no administrator is asked in vain.
+ *   only under a quorum. It refuses an invalid request at once, before administrators are asked.
  */
 type Guard<Request> =
   | 'open'
