@@ -54,6 +54,7 @@ const put = (table: 'hsm-cluster' | 'hsm-backup', id: string, value: object) =>
     id,
     family: ID,
     created: 0,
+    retentionDays: 90,
     elsewhere: 'own',
     ...value,
   });

@@ -14,6 +14,8 @@ after(() => kms.stop());
 
 const NOW = kms.clock.now();
 const daysAgo = (days: number): number => NOW - days * DAY_MS;
+/** Jobs that expire backups may run this many days late. */
+const LATE = 1 / 24;
 const dateIn = (days: number): string => new Date(daysAgo(-days)).toISOString().slice(0, 10);
 const ID = 'cluster-first222222';
 const RESTORED = 'cluster-second22222';
@@ -119,7 +121,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     /second22222 has the same keys and no quorum/,
     true,
   ],
-  'an earlier backup': [{ earlier: {} }, new RegExp(`expire by ${dateIn(12)}`), true],
+  'an earlier backup': [{ earlier: {} }, new RegExp(`expire by ${dateIn(12 + LATE)}`), true],
   'an earlier backup that awaits its deletion': [
     { earlier: { state: 'PENDING_DELETION', deletion: daysAgo(-3) } },
     new RegExp(`expire by ${dateIn(4)}`),
@@ -142,7 +144,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
   ],
   'a deleted backup that the server’s backup still has': [
     { serverBackups: [repository(4)] },
-    new RegExp(`expire by ${dateIn(6)}|expire by ${dateIn(7)}`),
+    new RegExp(`expire by ${dateIn(6 + LATE)}`),
     true,
   ],
   'an earlier image in a lone snapshot': [
@@ -160,6 +162,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     /in a bucket will not expire/,
     false,
   ],
+  'exports that are not on record': [{ cluster: { unheard: true } }, /may have exported keys/, false],
   'a device': [{ cluster: { device: 'token' } }, /PIN of the device/, false],
   'an HSM that was lost before': [
     { cluster: { lost: [{ ...hsmOf('lost'), deleted: daysAgo(6) }] } },
@@ -220,7 +223,7 @@ test('without a quorum, the report offers one to your people, and not against th
       `aws cloudhsmv2 delete-backup --region ${REGION} --backup-id backup-earlier`,
     ],
   );
-  assert.match(steps.at(-1) ?? '', new RegExp(`^Wait until ${dateIn(22)}`));
+  assert.match(steps.at(-1) ?? '', new RegExp(`^Wait until ${dateIn(22 + LATE)}`));
   assert.doesNotMatch((await reporter.ask('provider', ID)).steps.join(), /quorum/);
   assert.deepEqual((await reporter.ask('you', ID)).steps, []);
   assert.match((await reporter.about(ID)).subjects[0]?.notes.join() ?? '', /custody ask "HSM user"/);

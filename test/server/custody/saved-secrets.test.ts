@@ -49,6 +49,7 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
     family: FIRST,
     state: 'ACTIVE',
     start: 'attended',
+    retentionDays: 90,
     created: 0,
     elsewhere: 'own',
     machineNames: ['own'],

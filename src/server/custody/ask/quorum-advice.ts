@@ -50,6 +50,7 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
     device: { because: `the PIN of the device of ${cluster} needs no approval` },
     shared: { because: `another account has had a backup of ${cluster}` },
     'lost HSM': { because: `${cluster} has lost an earlier HSM that was not erased` },
+    'unknown exports': { because: 'a user may have exported keys that are not on record' },
     'no HSMs': { because: `${cluster} has no HSMs` },
   })[kind];
 
@@ -84,11 +85,13 @@ const lastDay = (quorum: FamilyQuorum, collected: Collected): string =>
     ),
   );
 
+const hasEarlierBackups = ({ backups, serverBackups }: FamilyQuorum): boolean =>
+  backups.length + serverBackups.length > 0;
+
 function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): readonly string[] {
-  const { backups, serverBackups } = quorum;
-  if (backups.length + serverBackups.length === 0) return [];
+  if (!hasEarlierBackups(quorum)) return [];
   const lasting = [
-    ...backups.flatMap(({ id, until, isLeftOnMachine }) =>
+    ...quorum.backups.flatMap(({ id, until, isLeftOnMachine }) =>
       until === undefined || isLeftOnMachine ? id : [],
     ),
     ...copiesOf(quorum, collected).flatMap(({ backup, until }) =>
@@ -144,7 +147,7 @@ export function quorumAdvice(
   collected: Collected,
 ): { readonly what: string; readonly steps: readonly string[] } | undefined {
   const open = quorumsOf(collected).filter(
-    ({ gaps, backups, serverBackups }) => gaps.length + backups.length + serverBackups.length > 0,
+    (quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum),
   );
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
@@ -157,14 +160,12 @@ export function quorumAdvice(
     .at(-1);
   const work = [...gaps.flatMap((gap) => gapWords(gap).steps ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
-  const steps = [
-    ...work,
-    `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then keep the former unlock code, which opens them.`,
-    ...serverBackupSteps(lasting),
-  ];
+  const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
+  const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then keep the former unlock code, which opens them.`;
+  const steps = [...work, ...(mustWait ? [wait] : []), ...serverBackupSteps(lasting)];
   const what = gaps.some(({ kind }) => kind === 'no quorum')
     ? 'set a quorum of HSM administrators'
-    : steps.length > 1
+    : work.length + lasting.length > 0
       ? 'close the ways around the quorum'
       : `wait until ${day}, when the backups without the quorum have expired`;
   return { what, steps };

@@ -137,9 +137,12 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
+    // A key is named by its lineage if it is in a key store, has left the HSMs, or came from outside. A quorum
+    // changes nothing for those.
     const quorum =
-      material.storeId === undefined &&
+      material.lineage === undefined &&
       quorumOfFamily({
+        mayHaveUnknownExports,
         clusters: related.map((row) => this.#asReported(row)),
         backups: backups.filter((backup) => backup.family === own.family),
         serverBackups,

@@ -101,6 +101,7 @@ export interface QuorumGap {
     | 'device'
     | 'shared'
     | 'lost HSM'
+    | 'unknown exports'
     | 'no HSMs';
   readonly cluster: string;
   readonly region: string;
@@ -161,7 +162,7 @@ export interface HsmCluster {
     | undefined;
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
-  /** Set for an extractable key. It is the same for all clusters of a family. */
+  /** Set for the keys that never left the HSMs. It is the same for all clusters of a family. */
   readonly quorum?: FamilyQuorum;
   /**
    * Whether exports may be missing from the record. That happens if an HSM of the family was removed before

@@ -20,12 +20,15 @@ import {
 import type { EarlierBackup, FamilyQuorum, QuorumGap } from './hsm-facts.ts';
 import type { KnownBackup } from './sources.ts';
 
+const HOUR_MS = 3_600_000;
+
 interface Family {
   readonly clusters: readonly ClusterRecord[];
   /** The backups of these clusters, in all Regions, including deleted ones. */
   readonly backups: readonly BackupRecord[];
   /** The server's backups that exist. */
   readonly serverBackups: readonly KnownBackup[];
+  readonly mayHaveUnknownExports: boolean;
   /** Milliseconds since the epoch. */
   readonly now: number;
 }
@@ -97,6 +100,7 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
         ({ clusterId, restoredBy = [] }) => clusterId === cluster.id && restoredBy.length > 0,
       ),
     'lost HSM': left.some(({ deleted, givenUp }) => (deleted ?? givenUp ?? 0) <= since),
+    'unknown exports': family.mayHaveUnknownExports && cluster === family.clusters[0],
     'no HSMs': !family.clusters.some(hasHsms),
   };
   return (Object.keys(found) as (keyof typeof found)[]).filter((kind) => found[kind]);
@@ -105,9 +109,9 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
 const isEarlier = ({ created, content }: BackupRecord, since: number): boolean =>
   created <= since || content?.hostOpens === true;
 
-/** The daily job erases a backup up to a day after its retention has passed. */
+/** The daily job erases a backup up to a day after its retention has passed, and may run late. */
 const expiryOf = (created: number, { retentionDays }: ClusterRecord): number =>
-  created + (retentionDays + 1) * DAY_MS;
+  created + (retentionDays + 1) * DAY_MS + HOUR_MS;
 
 /** Copies in other Regions do not expire. Nor does the newest backup, which stays if there are no HSMs. */
 function endOf(backup: BackupRecord, cluster: ClusterRecord): number | undefined {

@@ -15,7 +15,7 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
-import { quorumCaveats, quorumNotes } from '../ask/quorum-advice.ts';
+import { quorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
@@ -70,7 +70,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
-  ...(found.kind === 'hsm-cluster' ? quorumNotes(found.name, collected) : quorumCaveats(collected)),
+  ...(found.kind === 'hsm-cluster' ? quorumNotes(found.name, collected) : []),
   ...deviceNotes(collected),
   ...sharingNotes(collected),
   ...[...new Set(collected.holdings.flatMap(({ cluster }) => (cluster.hasFirstKey ? cluster.id : [])))].map(
