@@ -60,7 +60,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
 }
 
-/** Returns when a backup no longer has what it could copy until `lastStored`, if its retention sees to that. */
+/** Returns when a backup's retention removes what it could copy until `lastStored`, if it ever does. */
 export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
   backup.kind === 'repository' && isPruned(backup, now) ? expiryOf(backup, lastStored) : undefined;
 

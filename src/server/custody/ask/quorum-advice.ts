@@ -7,9 +7,7 @@ import { secretsTagCommand, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts
 import { REPLACED_DATA } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { FamilyQuorum, QuorumGap } from '../collect/hsm-facts.ts';
-import { countedQuorum } from '../collect/hsm-quorum.ts';
 import type { KnownBackup } from '../collect/sources.ts';
-import { ASSUMES } from '../report/words.ts';
 import { joinWords, namesOf } from '../words/party-names.ts';
 import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies, stalledStep } from './backup-steps.ts';
 
@@ -108,12 +106,6 @@ function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): rea
   return [`one person may be able to open earlier backups, ${end}`];
 }
 
-const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
-
-/** Returns what an answer rests on if it counts a quorum. */
-export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
-  holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
-
 /** Returns a paragraph for each quorum that is set, but does not count. */
 export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
   quorumsOf(collected).flatMap((quorum) => {
@@ -126,29 +118,11 @@ export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
       : [];
   });
 
-/** Returns the paragraphs of a report about the quorum, and the offer of one if it would help. */
-export function quorumNotes(name: string, collected: Collected): readonly string[] {
-  const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
-  return [
-    ...[...sizes].map(
-      (size) =>
-        `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`,
-    ),
-    ...quorumCaveats(collected),
-    ...uncountedQuorumNotes(collected),
-    ...(quorumAdvice(collected)
-      ? [`To keep any one of its users from exporting a key: lockholm custody ask "HSM user" ${name} --steps`]
-      : []),
-  ];
-}
-
 /** Returns the change after which every quorum counts. Undefined if they do already, or never can. */
 export function quorumAdvice(
   collected: Collected,
 ): { readonly what: string; readonly steps: readonly string[] } | undefined {
-  const open = quorumsOf(collected).filter(
-    (quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum),
-  );
+  const open = quorumsOf(collected).filter((quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum));
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
   const isFinal = ({ backup: { where, kind } }: (typeof copies)[number]) =>
@@ -183,7 +157,7 @@ function removalSteps({ backups }: FamilyQuorum): readonly string[] {
   ];
 }
 
-/** These steps come after the wait, because a new backup would copy the earlier ones of the HSMs until then. */
+/** These steps follow the wait, because until then a new backup would copy the earlier ones of the HSMs. */
 function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
   const snapshots = backups.filter(({ kind }) => kind !== 'repository');
   return [

@@ -137,8 +137,8 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
-    // A key is named by its lineage if it is in a key store, has left the HSMs, or came from outside. A quorum
-    // changes nothing for those.
+    // A key is named by its lineage if it is in a key store, has left the HSMs, or came from outside.
+    // A quorum changes nothing for those.
     const quorum =
       material.lineage === undefined &&
       quorumOfFamily({

@@ -16,7 +16,7 @@ export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
     ? quorum.size
     : undefined;
 
-/** The roles that have a password of the HSMs, or an access key with which they can fetch or move a backup. */
+/** The roles that have a password of the HSMs, their files, or an access key that can restore a backup. */
 const NO_KEEPERS: readonly PartyKind[] = [
   'tenant',
   'hsm-administrator',

@@ -15,7 +15,7 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
-import { quorumNotes } from '../ask/quorum-advice.ts';
+import { quorumNotes } from './quorum-notes.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
