@@ -9,7 +9,6 @@ import { isSafe, type Level } from '../../../custody/levels.ts';
 import { SEAL_SERVICE } from '../../../custody/names.ts';
 import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { uncountedQuorumNotes } from '../ask/quorum-advice.ts';
-import { quorumCaveats } from './quorum-notes.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
@@ -18,6 +17,7 @@ import { THIEF } from '../collect/thief.ts';
 import { wayNamed } from '../suppose/ways.ts';
 import { newClusters } from '../suppose/what-if.ts';
 import { joinWords } from '../words/party-names.ts';
+import { quorumCaveats } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
 /**

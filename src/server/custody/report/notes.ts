@@ -15,7 +15,6 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
-import { quorumNotes } from './quorum-notes.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
@@ -26,6 +25,7 @@ import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { declareCommand, soleHolderAdvice } from '../model/assumptions.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
+import { quorumNotes } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
