@@ -159,7 +159,7 @@ function showKey(profile: string, made: NewKey): void {
   print(
     `${intro}\nFor ~/.aws/credentials:\n\n${credentials.join('\n')}\n` +
       `For ~/.aws/config:\n\n${config.join('\n')}\n` +
-      `Then: aws --profile ${profile} kms list-keys`,
+      `Then: aws --profile ${quoteForShell(profile)} kms list-keys`,
   );
 }
 
@@ -173,7 +173,7 @@ function showProfile(
       : `The access keys of account ${accountId} are in ${file}.\n${advice(profile)}`;
   print(
     `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
-      `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${profile}\n` +
-      `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${region} AWS_DEFAULT_REGION=${region}`,
+      `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${quoteForShell(profile)}\n` +
+      `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}`,
   );
 }

@@ -1,10 +1,13 @@
+import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
+import { parse } from 'yaml';
 import { processUser } from '../../base/processes/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { loadSettings } from '../../server/settings/settings.ts';
+import { settingRows } from '../../server/settings/table.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
@@ -130,7 +133,23 @@ async function declareAsOperator(
  */
 async function settingsFileOf(data: string): Promise<string> {
   const running = await askServer(data, 'ReloadSettings', {});
-  return running?.SettingsFile || join(running?.WorkingFolder ?? process.cwd(), DEFAULT_FILE);
+  if (!running?.SettingsFile) return join(running?.WorkingFolder ?? process.cwd(), DEFAULT_FILE);
+  if (isSettingsFile(running.SettingsFile)) return running.SettingsFile;
+  throw new Failure(
+    `The server reports that it reads ${running.SettingsFile}. If that is its settings file, name it with --config.`,
+    EXIT_USAGE,
+  );
+}
+
+/** The front reports the path, and must not make root rewrite another program's file. */
+function isSettingsFile(config: string): boolean {
+  if (!/\.ya?ml$/.test(config)) return false;
+  try {
+    const keys = Object.keys(parse(readFileSync(config, 'utf8')) ?? {});
+    return keys.every((key) => settingRows.some((row) => row.key === key));
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -14,6 +14,7 @@ import { usersNotePath } from '../../keys/seal/owner.ts';
 import { IDENTITY_FILE } from '../../server/backup/repository/repository.ts';
 import { credentialsSection } from '../../server/operator/accounts/aws-files.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
+import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { backupBucket } from '../../server/settings/backup.ts';
 import { formatFile } from '../custodians/files.ts';
@@ -212,7 +213,7 @@ async function saveCredentials({
   const ca = join(recovery, 'ca.pem');
   if (existsSync(to) && !existsSync(from)) return;
   if (tls === 'auto') await ensureFile(ca, await readServiceFile(authorityPath(data)), PRIVATE);
-  const key = store === null ? await readServiceFile(from) : await createNodesKey(data);
+  const key = store === null ? await readFirstKey(from) : await createNodesKey(data);
   const trust = tls === 'auto' ? `ca_bundle = ${ca}\n` : '';
   await ensureFile(
     to,
@@ -221,6 +222,12 @@ async function saveCredentials({
   );
   await rm(from, { force: true });
   await syncFolder(data);
+}
+
+/** The front wrote the file, so only the key is taken from it. */
+async function readFirstKey(path: string): Promise<string> {
+  const key = credentialsIn(parseSection(await readServiceFile(path), 'default'));
+  return credentialsSection('default', assertDefined(key, 'access key'));
 }
 
 async function createNodesKey(data: string): Promise<string> {

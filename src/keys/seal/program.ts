@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
+import { isWithin } from '../../base/files/disks.ts';
 import { programFile } from '../../base/program-file.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ProgramSlot } from './file/document.ts';
@@ -68,8 +69,12 @@ export async function runSlotProgram(
   const denial = denials.get(setting);
   if (denial !== undefined) throw denial;
   const [file, ...args] = commandOf(slot, settings);
+  // Programs obey files in their home and working folders, such as ~/.aws/config, and the front can write
+  // anything in the data folder. In the container image, that is the home folder.
+  const { HOME = '/' } = process.env;
   const child = spawn(file, args, {
-    env: { ...process.env, SEAL_SALT: slot.salt },
+    ...(isWithin(process.cwd(), settings.data) && { cwd: '/' }),
+    env: { ...process.env, ...(isWithin(HOME, settings.data) && { HOME: '/' }), SEAL_SALT: slot.salt },
     stdio: slot.kind === 'command' ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'ignore', 'pipe', 'pipe'],
     detached: true,
   });

@@ -8,18 +8,30 @@ export interface ProfileKey {
   readonly secretAccessKey: string;
 }
 
+/**
+ * Commands write what a server has sent. With a line break, a hostile one could add `credential_process`,
+ * which makes AWS clients run a program. So this throws unless the text is one word.
+ */
+function word(text: string): string {
+  if (/^[^\s\p{C}]+$/u.test(text)) return text;
+  throw new Error('A value for an AWS profile has a space or a control character, so it was not used.');
+}
+
 /** A section of a credentials file. */
 export const credentialsSection = (profile: string, key: ProfileKey): string =>
-  `[${profile}]\naws_access_key_id = ${key.accessKeyId}\naws_secret_access_key = ${key.secretAccessKey}\n`;
+  `[${word(profile)}]
+aws_access_key_id = ${word(key.accessKeyId)}
+aws_secret_access_key = ${word(key.secretAccessKey)}
+`;
 
 /**
  * Formats a section of a config file, where every profile but `default` has a prefix. Without the S3 setting,
  * Python clients sign URLs and forms with Signature Version 2, which does not work with SSE-KMS.
  */
 export const configSection = (profile: string, endpoint: string, region: string): string =>
-  `[${profile === 'default' ? profile : `profile ${profile}`}]
-region = ${region}
-endpoint_url = ${endpoint}
+  `[${profile === 'default' ? profile : `profile ${word(profile)}`}]
+region = ${word(region)}
+endpoint_url = ${word(endpoint)}
 s3 =
   signature_version = s3v4
 `;

@@ -1,0 +1,54 @@
+/** The smaller rules of docs/internals/distrusting-the-front.md. hostile-front.system.test.ts has the others. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { declare } from '../../../src/cli/custody/declare.ts';
+import { runSlotProgram } from '../../../src/keys/seal/program.ts';
+import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
+import { isFromFront } from '../../../src/server/startup/ipc.ts';
+
+const data = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-test-')));
+after(() => rmSync(data, { recursive: true }));
+
+test('a value from the server cannot add a setting to an AWS profile', () => {
+  const value = 'x\ncredential_process = evil';
+  for (const write of [
+    () => credentialsSection('p', { accessKeyId: value, secretAccessKey: 's' }),
+    () => credentialsSection('p', { accessKeyId: 'a', secretAccessKey: value }),
+    () => credentialsSection(value, { accessKeyId: 'a', secretAccessKey: 's' }),
+    () => configSection('p', value, 'us-east-1'),
+    () => configSection('p', 'https://a', value),
+  ])
+    assert.throws(write, /control character/);
+});
+
+test('the supervisor ignores an address that is not safe in a shell', () => {
+  const isAccepted = (endpoint: string, consoleUrl?: string) =>
+    isFromFront({ type: 'ready', endpoint, consoleUrl });
+  assert.ok(isAccepted('https://[::1]:4566', 'http://localhost:4567/'));
+  for (const address of ['http://a;id', 'http://$(id)', 'http://a\nid', 'file:///etc'])
+    assert.deepEqual([isAccepted(address), isAccepted('http://a', address)], [false, false], address);
+});
+
+test('the program of a slot has neither its home nor its working folder in the data folder', async (t) => {
+  const before = process.cwd();
+  t.after(() => process.chdir(before));
+  t.mock.property(process, 'env', { HOME: data });
+  process.chdir(data);
+  const settings = { data, sealCommand: 'printf %32s "$HOME $(pwd -P)"', sealPkcs11: null };
+  assert.equal(String(await runSlotProgram({ kind: 'command', salt: '' }, settings)).trim(), '/ /');
+});
+
+test('custody declare does not edit the file of another program that the front names', async (t) => {
+  const other = join(data, 'network.yaml');
+  writeFileSync(other, 'network: {}\n');
+  const front = createServer((_, reply) => reply.end(JSON.stringify({ SettingsFile: other })));
+  t.after(() => front.close());
+  await once(front.listen(join(data, 'operator.sock')), 'listening');
+  await assert.rejects(declare({ data, by: 'a' }, {}), /name it with --config/);
+  assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
+});
