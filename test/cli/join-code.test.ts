@@ -6,7 +6,12 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
-import { encryptToRecipient } from '../../src/base/crypto/age.ts';
+import {
+  createIdentity,
+  decryptWithIdentities,
+  encryptToRecipient,
+  recipientOf,
+} from '../../src/base/crypto/age.ts';
 import { parseJoinFile } from '../../src/cli/account/join.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -38,6 +43,9 @@ async function newUser(name: string) {
   };
   return {
     keys,
+    open: async (file: string) =>
+      (await decryptWithIdentities(await readFile(join(HOME, 'lockholm/account-key.txt'), 'utf8'), file)) ??
+      '',
     newKey: async () => (await lockholm(['account', 'join', '--new-key'], { env })).stdout.trim(),
     join: (input: string, ...flags: string[]) => lockholm(['account', 'join', '-', ...flags], { env, input }),
   };
@@ -113,7 +121,20 @@ test('a custodian is warned if the account was not created for the recipient', a
   const api = new ApiClient({ endpoint: new URL(endpoint), region, credentials, ca: undefined });
   await api.call(model, 'PutRootRecipient', { Recipient });
   await runApproved(server.data, 'CreateAccessKey', { AccountId: hers.account });
-  assert.match((await codeFor(hers.account)).stderr, /WARNING: .* was not created for this recipient/);
+  assert.match((await codeFor(hers.account)).stderr, /WARNING: .* has not always belonged to this recipient/);
+});
+
+test('a custodian is also warned if another recipient got keys in between', async () => {
+  const { endpoint, region, root: credentials } = parseJoinFile(await tenant.open(real));
+  const api = new ApiClient({ endpoint: new URL(endpoint), region, credentials, ca: undefined });
+  const isFirst = async () =>
+    (await callOperator(server.data, 'GetJoinCode', { AccountId: SHOP })).IsFirstRecipient;
+  assert.equal(await isFirst(), true);
+  for (const each of [await recipientOf(await createIdentity()), Recipient]) {
+    await api.call(model, 'PutRootRecipient', { Recipient: each });
+    await runApproved(server.data, 'CreateAccessKey', { AccountId: SHOP });
+  }
+  assert.equal(await isFirst(), false);
 });
 
 test('the code has the value of the vectors', async () => {

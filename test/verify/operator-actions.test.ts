@@ -7,6 +7,8 @@ import { parseJoinFile } from '../../src/cli/account/join.ts';
 import { actionLines } from '../../src/cli/audit/tenant/action-words.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
+import type { ParsedEvent } from '../../src/verify/log/entry.ts';
+import { type OperatorAction, OperatorActions } from '../../src/verify/tenant/operator-actions.ts';
 import { newOwner } from '../server/operator/custodians/tenant.ts';
 import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -72,6 +74,28 @@ test('the items of a legal order are counted, and hide no later action', async (
     log.run(approvalBy(['ana', 'ben']));
   });
   assert.match(printed, /ProduceOrder.*RotateSeal.*\n15 more of OrderItemDisclosed/s);
+});
+
+test('routine actions of one operator hide no other action of the same name', () => {
+  const actions = new OperatorActions();
+  const add = (additionalEventData: object) =>
+    actions.add({
+      envelope: { type: 'LockholmEvent', name: 'UpdateAccessKey' },
+      body: { additionalEventData },
+    } as ParsedEvent);
+  for (let i = 0; i < 1001; i++) add({});
+  add({ approval: approvalBy(['ana', 'ben']) });
+  assert.deepEqual([actions.listed.length, [...actions.unlisted.values()]], [1001, [1]]);
+  assert.ok(actions.listed.at(-1)?.approval);
+});
+
+test('a delayed notice shows who approved the order, also if it was reviewed meanwhile', async () => {
+  const verified = await new ForgedLog().write('CreateAccount').check();
+  const approval = approvalBy(['ana', 'ben'], { action: 'disclose', operation: 'ProduceOrder' });
+  const review = { name: 'cho', verdict: 'justified', note: 'valid', sshKey: '', signature: '' };
+  const action = { time: '', name: 'OrderApproval', resources: [], details: {}, approval, review };
+  const printed = actionLines({ ...verified, actions: [action as OperatorAction] }).join('\n');
+  assert.match(printed, /Requested by.*Approved by.*cho found ProduceOrder justified/s);
 });
 
 test('rules that changed without an entry are reported', async () => {

@@ -117,6 +117,7 @@ const { LogKey } = await call(acme, 'lockholm:GetCheckpoint');
 
 test('the commands of docs/use/verify.md work', async () => {
   const page = await readFile(join(import.meta.dirname, '../../docs/use/verify.md'), 'utf8');
+  const notices: string[] = [];
   const outputs = await Array.fromAsync(page.match(/^lockholm .*/gm) ?? [], async (line) => {
     const { code, stdout, stderr } = await run(
       line
@@ -126,6 +127,7 @@ test('the commands of docs/use/verify.md work', async () => {
         .replace('"$WITNESS_KEY"', witness.key),
     );
     assert.equal(code, 0, `${line}: ${stderr}`);
+    notices.push(stderr);
     return stdout;
   });
   for (const limit of [
@@ -140,6 +142,8 @@ test('the commands of docs/use/verify.md work', async () => {
     /^The log of account 1{12} is complete from 20.* up to 20.*\nApprovals +2 with valid signatures, and 1 of their reviews\nCheckpoint/s,
   );
   assert.equal(quiet, '');
+  assert.match(notices[0] ?? '', /OrderNotice\n.*authority/);
+  assert.equal(notices[1], '');
   assert.match(events, /"eventName":"OrderItemDisclosed"/);
   assert.match(report, /cosigned by witness.test.*operator\sruns\sproves\snothing.*complete and unchanged/s);
   assert.match(report, /It is \d+ s behind this report/);

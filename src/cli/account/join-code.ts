@@ -29,7 +29,7 @@ export async function fetchJoinCode(data: string, AccountId: string, Endpoint?: 
   );
   if (!found.IsFirstRecipient)
     printNotice(
-      'WARNING: The account was not created for this recipient, so others may have keys of it. ' +
+      'WARNING: The account has not always belonged to this recipient, so others may have keys of it. ' +
         'Give the code only to the tenant that owned the account before.',
     );
   return found;

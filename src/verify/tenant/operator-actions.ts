@@ -11,11 +11,14 @@ import type { ParsedEvent } from '../log/entry.ts';
 /** These events only summarise the account's own calls. */
 const ROUTINE = ['CallsThrottled', 'CounterSessionClosed'];
 
+/** An order has these events for each object that it discloses. */
+const PER_ITEM = ['OrderItemDisclosed', 'OrderKeyUsed'];
+
 /**
- * A check lists this many actions of each name, and counts the others. An order has an event for each object
- * that it discloses, whereas each approved action takes the signatures of several people.
+ * A check lists this many actions of each name, and counts the others. Approved actions have a count of their
+ * own, so that one operator cannot hide them behind actions that need no approval.
  */
-const LISTED_MAX = { approved: 1000, other: 10 };
+const LISTED_MAX = { perItem: 10, other: 1000 };
 
 export interface OperatorAction {
   /** In ISO 8601. */
@@ -25,7 +28,7 @@ export interface OperatorAction {
   /** The event's input, output and further data. Empty if its body was left out. */
   readonly details: JsonObject;
   readonly approval?: Pick<ApprovedAction, 'statement' | 'approvers'>;
-  /** Set if the event records the review of `approval`, and not the action itself. */
+  /** The review of `approval`. A delayed notice of an order shows both for the first time. */
   readonly review?: Review;
 }
 
@@ -41,11 +44,12 @@ export class OperatorActions {
     if (type !== 'LockholmEvent' || errorCode !== undefined || ROUTINE.includes(name)) return;
     const { approval, review, ...data } = body?.additionalEventData ?? {};
     const details = { ...body?.requestParameters, ...body?.responseElements, ...data };
-    const count = (this.#counts.get(name) ?? 0) + 1;
-    this.#counts.set(name, count);
+    const kind = `${approval ? 'approved' : 'alone'} ${name}`;
+    const count = (this.#counts.get(kind) ?? 0) + 1;
+    this.#counts.set(kind, count);
     // The replay of approvals has checked the form of both.
     const signed = (approval ? { approval, review } : {}) as Pick<OperatorAction, 'approval' | 'review'>;
-    if (count <= LISTED_MAX[approval ? 'approved' : 'other'])
+    if (count <= LISTED_MAX[PER_ITEM.includes(name) ? 'perItem' : 'other'])
       this.listed.push({ time, name, resources: body?.resources ?? resources, details, ...signed });
     else this.unlisted.set(name, (this.unlisted.get(name) ?? 0) + 1);
   }

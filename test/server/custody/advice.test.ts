@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
+import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
+import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';
@@ -72,6 +74,27 @@ test('the answer gives the date on which the repository loses deleted material, 
   assert.deepEqual([first?.after?.level, later?.next], ['only-through', first?.next]);
   assert.match(String(overdue?.steps), /^Backup .* beyond its retention/);
   assert.doesNotMatch(JSON.stringify([first, later, overdue]), /prune --now/);
+});
+
+test('a repository in a bucket is never called overdue, and one that is no longer written gets no date', async () => {
+  const { KeyId } = await emptyKey();
+  await importInto(KeyId, randomBytes(32));
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  const repository = backupAt(kms.clock.time - 30 * DAY_MS, { kind: 'repository', completed: undefined });
+  const stepsWith = async (backup: KnownBackup) =>
+    (await reporterOf(kms, { backups: [backup] }).ask('operator', KeyId)).steps.join('\n');
+  assert.match(await stepsWith({ ...repository, days: 7, where: 'bucket' }), /^Wait until.*may keep/s);
+  assert.match(await stepsWith(repository), /^lockholm backup create.*\nlockholm backup delete \S+ --yes$/);
+});
+
+test('only the repository that the server writes to has a retention', async () => {
+  const record = { kind: 'repository', status: 'Complete', created: 0, days: 7, holds: { domainKeys: [1] } };
+  await overwriteRow(kms.rows, 'backup', 'a', { ...record, id: 'a', path: '/a', isLeft: true });
+  await overwriteRow(kms.rows, 'backup', 'b', { ...record, id: 'b', path: '/b' });
+  const daysWith = async (backup: string | null) =>
+    (await knownBackups(kms.rows, { data: '/absent', backup })).map(({ days }) => days);
+  assert.deepEqual(await daysWith('/b'), [undefined, 7]);
+  assert.deepEqual(await daysWith(null), [undefined, undefined]);
 });
 
 test('an object with an unknown history is in doubt for a thief of a backup', async () => {

@@ -10,7 +10,8 @@ const DETAILS_MAX = 1000;
 const RESPONSES: ReadonlyMap<string, string> = new Map([
   [
     'AnnounceRootRecipient',
-    'If you did not ask for this, object now with your own recipient: lockholm account recipient age1...',
+    'If you did not ask for this, object now with your own recipient: lockholm account recipient age1... --profile PROFILE. ' +
+      'If you have none, get one with: lockholm account join --new-key',
   ],
 ]);
 
@@ -38,13 +39,20 @@ export function actionLines({ actions, unlistedActions, hasNewRules, saved }: Ve
 }
 
 function describe({ name, resources, details, approval, review }: OperatorAction): readonly string[] {
-  if (approval && review)
-    return [`${review.name} found ${approval.statement.operation} ${review.verdict}: ${review.note}`];
   const response = RESPONSES.get(name) ?? [];
   if (approval) {
-    const { effects, requester, reason } = approval.statement;
+    const { operation, effects, requester, reason } = approval.statement;
+    const finding = review ? [`${review.name} found ${operation} ${review.verdict}: ${review.note}`] : [];
+    // The action itself was printed when it ran.
+    if (review && name === 'ReviewAction') return finding;
     const approvers = [approval.approvers].flat().join(', ');
-    return [effects, `Requested by ${requester}: ${reason}`, `Approved by ${approvers}`, response].flat();
+    return [
+      effects,
+      `Requested by ${requester}: ${reason}`,
+      `Approved by ${approvers}`,
+      finding,
+      response,
+    ].flat();
   }
   const facts = [
     ...[resources].flat().map(String),

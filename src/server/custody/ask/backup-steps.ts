@@ -39,20 +39,24 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   const now = Date.parse(facts.at);
   const all = groups.flatMap((group) => group.backups);
   const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
-  const repositories = backups.filter(({ kind }) => kind === 'repository');
+  const repositories = backups.filter(({ kind, deleted }) => kind === 'repository' && deleted === undefined);
   const holding = repositories.filter(({ created }) => created <= (lastStored ?? now));
-  const stalled = holding.filter((each) => !isPruned(each, now));
-  const expiries = holding.flatMap((each) => (isPruned(each, now) ? expiryOf(each, lastStored ?? now) : []));
-  const date = expiries.length > 0 ? dayAfter(Math.max(...expiries)) : undefined;
-  const loneSnapshots = backups.filter(({ kind }) => kind !== 'repository');
+  const expiring = holding.filter(hasRetention);
+  const stalled = expiring.filter((each) => isOverdue(each, now));
+  const expiries = expiring.map((each) => expiryOf(each, lastStored ?? now));
+  const date = expiries.length > 0 && stalled.length === 0 ? dayAfter(Math.max(...expiries)) : undefined;
+  const lasting = [
+    ...backups.filter(({ kind }) => kind !== 'repository'),
+    ...holding.filter((each) => !hasRetention(each)),
+  ];
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA)
       ? ['Erase the folder "replaced" in the data folder.']
       : []),
     // A new backup comes first, so that the data is never without one.
-    ...(loneSnapshots.length > 0 && repositories.length === 0 ? ['lockholm backup create NEW_FOLDER'] : []),
-    ...loneSnapshots.flatMap(deletionSteps),
+    ...(lasting.length > 0 && !repositories.some(hasRetention) ? ['lockholm backup create NEW_FOLDER'] : []),
+    ...lasting.flatMap(deletionSteps),
     ...stalled.map(stalledStep),
     ...(date === undefined ? [] : [waitingStep(date, lastStored !== undefined)]),
     ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
@@ -63,9 +67,14 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
 /** A state stays until the next daily snapshot is older than the retention. */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
 
-/** Whether the retention is at work. A date would be a false promise for any other repository. */
-const isPruned = (repository: KnownBackup, now: number): boolean =>
-  repository.days !== undefined && expiryOf(repository, repository.created) >= now;
+const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
+
+/**
+ * Whether pruning has fallen behind, so that a date would be a false promise. The record of a repository in a
+ * bucket cannot show that: it keeps the time of its first point, because the provider may keep that point.
+ */
+const isOverdue = (repository: KnownBackup, now: number): boolean =>
+  repository.where !== 'bucket' && expiryOf(repository, repository.created) < now;
 
 const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
 
@@ -73,7 +82,7 @@ const waitingStep = (date: string, hasLeft: boolean): string =>
   `Wait until ${date} (UTC). The last backup with the old ciphertext expires by then${hasLeft ? '' : ', if you finish the other steps now'}.`;
 
 const stalledStep = ({ id, created }: KnownBackup): string =>
-  `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again (see lockholm status), or delete it if it is no longer written.`;
+  `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again: see lockholm status.`;
 
 const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
   where === 'moved'

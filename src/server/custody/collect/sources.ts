@@ -82,7 +82,10 @@ export interface KnownBackup {
   readonly created: number;
   /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
   readonly kind?: 'repository' | 'unknown' | 'database';
-  /** A repository's retention. A state stays for up to a day longer, because whole days are pruned. */
+  /**
+   * A repository's retention. A state stays for up to a day longer, because whole days are pruned. It is
+   * absent if the server no longer writes to the repository, which then never expires.
+   */
   readonly days?: number;
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;

@@ -52,7 +52,9 @@ export const getJoinCode = (parts: OperatorParts) =>
         Recipient: recipient,
         Endpoint: address.endpoint,
         Requester: last.requester,
-        IsFirstRecipient: creation?.input.Recipient === recipient,
+        IsFirstRecipient:
+          creation !== undefined &&
+          statements.every((each) => (recipientIn(each) ?? recipient) === recipient),
       };
     },
   });

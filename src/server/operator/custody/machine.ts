@@ -19,6 +19,7 @@ import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { clusterTable, hsmBackupTable } from '../../services/cloudhsm/index.ts';
+import type { Settings } from '../../settings/settings.ts';
 import type { ServerFacts } from '../parts.ts';
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
@@ -144,9 +145,13 @@ async function listCopies(rows: Rows, data: string): Promise<readonly BackupReco
 }
 
 /** Returns every backup that holds or held anything, including deleted ones, with its current location. */
-export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
-  const all = await listCopies(rows, data);
-  return Promise.all(all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value)])));
+export async function knownBackups(
+  rows: Rows,
+  { data, backup }: Pick<Settings, 'data' | 'backup'>,
+): Promise<readonly KnownBackup[]> {
+  const all = (await listCopies(rows, data)).filter(({ holds }) => holds !== undefined);
+  // The server prunes only the repository that it writes to.
+  return Promise.all(all.map((each) => toKnownBackup(each, backup !== null && !each.isLeft)));
 }
 
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
@@ -165,7 +170,7 @@ export async function copiedHsmBackups(rows: Rows, data: string): Promise<Readon
   return copied;
 }
 
-async function toKnownBackup(record: BackupRecord): Promise<KnownBackup> {
+async function toKnownBackup(record: BackupRecord, isPruned: boolean): Promise<KnownBackup> {
   const { id, path, created, completed, holds, deleted } = record;
   // A repository may be on a mount that hangs, so it counts as there without a look.
   const isThere = (record.kind === 'repository' && deleted === undefined) || (await canOpen(path));
@@ -176,7 +181,7 @@ async function toKnownBackup(record: BackupRecord): Promise<KnownBackup> {
     completed,
     domainKeys: holds?.domainKeys ?? [],
     ...(record.kind && { kind: record.kind }),
-    ...(record.days !== undefined && { days: record.days }),
+    ...(isPruned && record.days !== undefined && { days: record.days }),
     ...(holds?.remoteImages && { remoteImages: Object.values(holds.remoteImages) }),
     ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },

@@ -78,7 +78,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     now,
     machine,
     copied: () => copiedHsmBackups(rows, data),
-    serverBackups: () => knownBackups(rows, data),
+    serverBackups: () => knownBackups(rows, settings),
     otherMachine: settings.hsmHost?.host,
     moreMachines: settings.hsmHosts.map(({ address }) => address.host),
     isOtherHere: (id) =>
@@ -97,7 +97,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     },
     declarations: () => declarationsIn(rows),
     declarationsEntries: audit.declarations,
-    backups: () => knownBackups(rows, data),
+    backups: () => knownBackups(rows, settings),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,

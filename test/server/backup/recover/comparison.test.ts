@@ -244,6 +244,6 @@ test('replaced data is assumed to contain the HSMs of clusters that no longer ha
   const hsmImages = { 'cluster-attended': false, 'cluster-unattended': true };
   await updateBackup(rows, earlier.id, () => ({ ...earlier, holds: { domainKeys: [1], hsmImages } }));
   await mkdir(replacedPath(source.data));
-  const backups = await knownBackups(rows, source.data);
+  const backups = await knownBackups(rows, { data: source.data, backup: null });
   assert.deepEqual(backups.find(({ id }) => id === 'replaced')?.hsmImages, hsmImages);
 });
