@@ -92,7 +92,7 @@ test('routine actions of one operator hide no other action of the same name', ()
 test('a delayed notice shows who approved the order, also if it was reviewed meanwhile', async () => {
   const verified = await new ForgedLog().write('CreateAccount').check();
   const approval = approvalBy(['ana', 'ben'], { action: 'disclose', operation: 'ProduceOrder' });
-  const review = { name: 'cho', verdict: 'justified', note: 'valid', sshKey: '', signature: '' };
+  const review = { name: 'cho', verdict: 'justified', note: 'valid', time: 0, sshKey: '', signature: '' };
   const action = { time: '', name: 'OrderApproval', resources: [], details: {}, approval, review };
   const printed = actionLines({ ...verified, actions: [action as OperatorAction] }).join('\n');
   assert.match(printed, /Requested by.*Approved by.*cho found ProduceOrder justified/s);
