@@ -6,6 +6,7 @@ import { backupStatus } from '../backup/status.ts';
 import { startCustody } from '../operator/custody/start.ts';
 import { operatorSubsystem } from '../operator/index.ts';
 import type { OperatorParts, ServerFacts } from '../operator/parts.ts';
+import { describeSandbox } from '../operator/sandbox.ts';
 import { operatorService } from '../operator/service.ts';
 import { cloudHsmService, hsmStatus } from '../services/cloudhsm/index.ts';
 import { kmsService } from '../services/kms/index.ts';
@@ -60,6 +61,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     seal: front.seal,
     facts: () => live.current.facts,
     access: () => ({ ...live.current, dev: front.custodians.isDev }),
+    sandbox: () => describeSandbox(live.current),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
     ...front.databaseWatch.facts,
     problems: () => front.monitor.inspect(),
