@@ -185,6 +185,34 @@ test('a locked version moves to another key only if the caller can bypass its lo
   });
 });
 
+test('an upload moves to another key only if the version that it becomes could', async () => {
+  const Bucket = 'to-be-locked';
+  const old = await newKey();
+  await s3.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
+  const upload = await beginUpload({ Bucket, Key: 'key', ...under(old) });
+  await upload.add('text');
+  await deny(Bucket, 's3:DeleteObjectVersion');
+  await expectLeft(/s3:DeleteObjectVersion.*\n {2}key, upload/, Bucket, '--key', keyArn);
+  await s3.deleteBucketPolicy({ Bucket });
+  const Rule = { DefaultRetention: { Mode: 'COMPLIANCE', Years: 1 } } as const;
+  await s3.putObjectLockConfiguration({
+    Bucket,
+    ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', Rule },
+  });
+  await expectLeft(/will be locked.*\n {2}key, upload/, Bucket, '--key', keyArn);
+  await kms.rotateKeyOnDemand({ KeyId: old });
+  await expectRekeyed(1, Bucket);
+  assert.equal((await upload.complete()).SSEKMSKeyId, old);
+});
+
+test('a full page of the longest names is committed', async () => {
+  const Bucket = 'long-names';
+  await s3.createBucket({ Bucket });
+  const names = Array.from({ length: 200 }, (_, i) => `${i}${'%22'.repeat(1020)}`);
+  await Promise.all(names.map((name) => raw('PUT', `/${Bucket}/${name}`, { body: 'text' })));
+  await expectRekeyed(200, Bucket, '--key', keyArn);
+});
+
 test('other imported material counts as another key', async () => {
   const Bucket = 'imported';
   const KeyId = (await kms.createKey({ Origin: 'EXTERNAL' })).KeyMetadata?.Arn ?? '';

@@ -97,6 +97,8 @@ type Given = Partial<
     readonly attestationRoots: string;
     readonly limitsRequests: () => boolean;
     readonly takesChosenIds: boolean;
+    /** Returns the row ids of the key material that the backup lacks. */
+    readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   }
 >;
 
@@ -105,6 +107,7 @@ export async function startKms({
   attestationRoots,
   limitsRequests = () => false,
   takesChosenIds = false,
+  withheldMaterial = () => undefined,
   ...given
 }: Given = {}): Promise<TestKms> {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-kms-'));
@@ -131,6 +134,7 @@ export async function startKms({
       keyStores,
       keyQuota: () => keyQuota,
       takesChosenIds,
+      backup: { withheldMaterial },
       attestationRoots,
       limitsRequests,
       serves: () => true,

@@ -5,7 +5,9 @@ import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { s3RootTable } from '../../services/s3/index.ts';
 import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
 import { Callers } from './callers.ts';
 import { type ContentProvider, listContentProviders } from './content-providers.ts';
@@ -71,6 +73,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     backups: recordedBackups,
     domainKeys,
     accounts,
+    s3Roots: await Array.fromAsync(scanAll(rows, s3RootTable, ''), ({ id }) => id),
     custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
     hsms,
   });

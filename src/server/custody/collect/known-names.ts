@@ -29,6 +29,8 @@ interface Inventory {
   readonly backups: readonly KnownBackup[];
   readonly domainKeys: readonly number[];
   readonly accounts: readonly { readonly id: string; readonly name: string }[];
+  /** The row ids of all S3 roots. */
+  readonly s3Roots: readonly string[];
   readonly custodians: readonly string[];
   readonly hsms: Names;
 }
@@ -39,6 +41,7 @@ export function collectKnownNames({
   backups,
   domainKeys,
   accounts,
+  s3Roots,
   custodians,
   hsms,
 }: Inventory): KnownNames {
@@ -46,6 +49,10 @@ export function collectKnownNames({
   const database = nodes === undefined ? [] : [DATABASE];
   const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
   const found = backups.filter((backup) => backup.where !== 'moved' && backupExists(backup));
+  const laterRoots = s3Roots.flatMap((id) => {
+    const [account = '', root] = id.split('/');
+    return root === undefined ? [] : s3RootName(account, root);
+  });
   return {
     host,
     user,
@@ -70,6 +77,7 @@ export function collectKnownNames({
       COMMAND,
       ...domainKeys.map(domainKeyName),
       ...accounts.flatMap(({ id }) => [credentialName(id), s3RootName(id)]),
+      ...laterRoots,
       ...hsms.secrets,
     ],
     present: [

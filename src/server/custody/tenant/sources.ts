@@ -15,7 +15,7 @@ import { listActions } from '../../platform/service/custodians/actions.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { lineageIds } from '../../services/kms/index.ts';
-import { bucketsByAccount } from '../../services/s3/index.ts';
+import { bucketsByAccount, s3RootTable } from '../../services/s3/index.ts';
 import { type ClusterParts, Clusters } from '../collect/clusters.ts';
 import type { Collected } from '../collect/collector.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
@@ -140,12 +140,16 @@ function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly D
 const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
 
 /**
- * Returns the ids of the account's keys, materials, clusters and buckets, if a declaration could name one.
+ * Returns the ids of the account's keys, materials, clusters, buckets and S3 roots, if a declaration could name
+ * one.
  */
 async function idParts(rows: Rows, declared: readonly Declared[]): Promise<ReadonlySet<string>> {
   const parts = new Set<string>();
   if (!declared.some(({ about }) => Object.values(about).some((name) => OWNED.test(name)))) return parts;
-  for (const table of [lineageIds, clusterTable.as<object>(), bucketsByAccount.as<object>()])
+  for (const table of [
+    lineageIds,
+    ...[clusterTable, bucketsByAccount, s3RootTable].map((each) => each.as<object>()),
+  ])
     for await (const { id } of scanAll(rows, table, '')) for (const part of id.split('/')) parts.add(part);
   return parts;
 }

@@ -245,7 +245,7 @@ export const settingTable = defineTable<object>({
   secret: {
     kind: 'tls-authority',
     renewal: {
-      byOwner: 'Every client trusts this authority. The operator replaces it, and hands out the new one.',
+      byOwner: 'A new one cuts off every client. The operator removes the folder tls, and restarts.',
     },
   },
   // These change often, and an old one is harmless: it causes a wait.

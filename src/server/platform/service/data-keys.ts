@@ -23,6 +23,8 @@ export interface KmsDataKey {
 /** The material under which a KMS key encrypts new data. */
 export interface CurrentMaterial extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
   readonly isImported: boolean;
+  /** Whether the key has newer material, which KMS uses once it is backed up. */
+  readonly isSuperseded: boolean;
 }
 
 interface Generated {
@@ -31,6 +33,8 @@ interface Generated {
   readonly KeyId: string;
   readonly KeyMaterialId?: string;
   readonly KeyOrigin?: string;
+  /** Not a member of AWS's response, so only services get it. */
+  readonly isSuperseded?: true;
 }
 
 /**
@@ -80,9 +84,14 @@ export class DataKeys {
 
   /** Finds a key's current material by generating a data key, so the caller needs no other permission. */
   async currentMaterial(call: CallFacts, key: string, context: EncryptionContext): Promise<CurrentMaterial> {
-    const { Plaintext, KeyId, KeyMaterialId = '', KeyOrigin } = await this.#generate(call, key, context);
-    Plaintext.fill(0);
-    return { keyArn: KeyId, materialId: KeyMaterialId, isImported: KeyOrigin === 'EXTERNAL' };
+    const made = await this.#generate(call, key, context);
+    made.Plaintext.fill(0);
+    return {
+      keyArn: made.KeyId,
+      materialId: made.KeyMaterialId ?? '',
+      isImported: made.KeyOrigin === 'EXTERNAL',
+      isSuperseded: made.isSuperseded === true,
+    };
   }
 
   /** Decrypts a wrapped data key. The caller erases the result. */

@@ -21,8 +21,9 @@ import { isObject, NULL_VERSION } from './model/versions/version-rows.ts';
 /** These errors mean that the version was deleted, or that a delete marker took its place. */
 const GONE = ['NoSuchVersion', 'MethodNotAllowed'];
 
-/** An overwrite reuses the version id `null`, so the generation tells such versions apart. */
-const versionOf = ({ version, generation }: ObjectRow): string => version ?? `${NULL_VERSION}-${generation}`;
+/** An overwrite reuses the version id `null`, so the first generation tells such versions apart. */
+const versionOf = ({ version, generation, firstGeneration = generation }: ObjectRow): string =>
+  version ?? `${NULL_VERSION}-${firstGeneration}`;
 
 function protectionOf({ wrap }: ObjectRow): Protection {
   if (wrap.by === 'kms') return { by: 'kms', keyArn: wrap.keyArn, materialId: wrap.materialId };

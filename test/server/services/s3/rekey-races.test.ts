@@ -5,16 +5,21 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { LruCache, MIB } from '../../../../src/base/lru-cache.ts';
 import { StepBudget } from '../../../../src/base/scheduling/step-budget.ts';
+import { QuotaError } from '../../../../src/server/platform/api/limits.ts';
 import { writeXml } from '../../../../src/server/platform/api/rest-xml/xml.ts';
 import type { RowsChange } from '../../../../src/server/platform/database/rows-contract.ts';
 import { DataKeys } from '../../../../src/server/platform/service/data-keys.ts';
+import { ItemGone } from '../../../../src/server/platform/service/disclosure.ts';
 import { toOperationRow } from '../../../../src/server/services/s3/behaviour.ts';
 import { BodyThreads } from '../../../../src/server/services/s3/content/body-threads.ts';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { folderStore } from '../../../../src/server/services/s3/content/folder-store.ts';
 import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
+import { bucketDisclosure } from '../../../../src/server/services/s3/disclosure.ts';
 import { ObjectKeys } from '../../../../src/server/services/s3/envelope/object-keys.ts';
 import { S3Roots } from '../../../../src/server/services/s3/envelope/s3-root.ts';
+import { toObstacle } from '../../../../src/server/services/s3/model/rekey/obstacle.ts';
+import { getBucket } from '../../../../src/server/services/s3/model/rows.ts';
 import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
 import type { S3Answer } from '../../../../src/server/services/s3/operation.ts';
@@ -23,7 +28,9 @@ import { internalRequest } from '../../../../src/server/services/s3/requests/int
 import { element } from '../../../support/any-service.ts';
 import { ACCOUNT, root, startKms } from '../../../support/kms.ts';
 
-const kms = await startKms();
+/** The id of the key material that the backup lacks. */
+let unsaved = 'none';
+const kms = await startKms({ withheldMaterial: () => ({ has: (id) => id.endsWith(unsaved) }) });
 const { rows, clock } = kms;
 const folder = join(kms.folder, 'objects');
 const files = await ObjectFiles.open(folder, assert.ifError);
@@ -43,13 +50,14 @@ const roots = new S3Roots({
   commitRoot: (_, __, change) => rows.commit(change),
 });
 const reservation = { grow: () => undefined, [Symbol.dispose]: () => undefined };
+const dataKeys = new DataKeys((operation, _, input) => kms.call(operation, input));
 const shared = {
   rows,
   clock,
   reclaimer,
   regions: [],
   authorizer: { authorize: () => undefined },
-  keys: new ObjectKeys(roots, new DataKeys((operation, _, input) => kms.call(operation, input))),
+  keys: new ObjectKeys(roots, dataKeys),
   content: folderStore(files, packs, threads),
   partLists: new LruCache({ bytes: MIB, sizeOf: () => 1 }),
   disk: { reserve: async () => reservation },
@@ -171,4 +179,36 @@ test('parts that arrive or are replaced meanwhile move with their upload', async
   assert.match(await rekey('uploads', rivals), /<Rekeyed>1</);
   assert.match((await send('GET', path)).xml, /<Size>1<.*<Size>2</);
   assert.equal(await countFiles(), before + 2);
+});
+
+test('a legal order still finds a version without an id after rekeys, but not after an overwrite', async () => {
+  await send('PUT', '/ordered');
+  await send('PUT', '/ordered/key', 'text');
+  const started = { s3: shared as unknown as S3 };
+  const bucket = (await getBucket(rows, 'ordered')) ?? assert.fail();
+  const [item = assert.fail()] = await Array.fromAsync(bucketDisclosure.items(bucket, '', started));
+  const access = { dataKeys, call: { caller: root(ACCOUNT), region: bucket.value.region } };
+  const read = () => Array.fromAsync(bucketDisclosure.read(bucket, item, access, started));
+  assert.match(await rekey('ordered', {}), /<Rekeyed>1</);
+  await kms.call('RotateKeyOnDemand', { KeyId: keyArn });
+  assert.match(await rekey('ordered', {}), /<Rekeyed>1</);
+  assert.equal(Buffer.concat(await read()).toString(), 'text');
+  await send('PUT', '/ordered/key', 'next');
+  await assert.rejects(read(), ItemGone);
+});
+
+test('a version is not called done while the newest material waits for the backup', async () => {
+  await send('PUT', '/waiting');
+  await send('PUT', '/waiting/key', 'text');
+  await rekey('waiting', {});
+  await kms.call('RotateKeyOnDemand', { KeyId: keyArn });
+  unsaved = (await kms.call('DescribeKey', { KeyId: keyArn })).KeyMetadata.CurrentKeyMaterialId;
+  assert.match(await rekey('waiting', {}), /not in the backup yet/);
+  unsaved = 'none';
+  assert.match(await rekey('waiting', {}), /<Rekeyed>1</);
+});
+
+test('all versions that lack space get one reason, whatever the account holds', () => {
+  const reason = (bytes: number) => toObstacle(new QuotaError('limit', `It holds ${bytes} bytes.`)).message;
+  assert.equal(reason(1), reason(2));
 });

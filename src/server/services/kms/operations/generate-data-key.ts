@@ -1,4 +1,5 @@
 import { onKey } from '../handler.ts';
+import { currentMaterial } from '../key.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
@@ -25,6 +26,8 @@ export const generateDataKey = onKey('GenerateDataKey', {
       KeyId: use.keyArn,
       ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
       KeyOrigin: key.origin,
+      // This is for `DataKeys.currentMaterial`. Responses to clients have only the members of AWS's model.
+      ...(use.materialId !== currentMaterial(key).id && { isSuperseded: true }),
     };
   },
 });

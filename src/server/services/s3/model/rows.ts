@@ -141,6 +141,8 @@ export interface EarlierKey {
 export interface ObjectRow {
   /** Identifies the stored content, or the part list of a multipart object. */
   readonly generation: string;
+  /** Set if a rekey has replaced the content of the version `null`: the generation that the client wrote. */
+  readonly firstGeneration?: string;
   /** The checksum of that content as it is stored, for backups. */
   readonly gmac: string;
   readonly size: number;

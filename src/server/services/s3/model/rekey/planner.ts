@@ -6,6 +6,9 @@
  * authorised like a copy followed by the permanent deletion of the original. New material that KMS generated
  * for the same key leaves that owner as it is, and needs only the action of the rekey itself. Imported
  * material can be deleted at once, so it counts as another key.
+ *
+ * An upload is judged as the version that it will become. The right to abort it is not enough: its client
+ * would notice an abort, but completes a moved upload, and then relies on it.
  */
 
 import type { CurrentMaterial } from '../../../../platform/service/data-keys.ts';
@@ -25,6 +28,7 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly key: string;
   /** Absent for an upload, and in a bucket that never had versions. */
   readonly version: string | undefined;
+  /** If it is set, `lock` is the one that the upload would get if it were completed now. */
   readonly isUpload: boolean;
   readonly head: ObjectHead;
   /** The head as it is stored, in base64. */
@@ -91,6 +95,8 @@ export class Planner {
       this.#materials.get(keyId) ??
       (await s3.keys.currentMaterial(call, keyId, contextOf(arn, head.context)));
     this.#materials.set(keyId, material);
+    if (material.isSuperseded)
+      throw new Obstacle('The key’s newest material is not in the backup yet. Run this again once it is.');
     const algorithm = wrap.by === 'kms' && wrap.outer !== undefined ? 'aws:kms:dsse' : 'aws:kms';
     return { encryption: { algorithm, key: material.keyArn, bucketKey }, material };
   }
@@ -111,10 +117,10 @@ export class Planner {
     const { key, version, head } = candidate;
     const tags = head.tags ?? {};
     const facts = { key, version, tags, encryption: encryptionConditions(encryption) };
-    const { may } = this.#rekey;
+    const { bucket, may } = this.#rekey;
     if (!(await may('s3:RekeyObjects', facts))) throw lacks('s3:RekeyObjects');
     if (!isAnotherKey(candidate.wrap, material)) return;
-    for (const action of actionsToMove(candidate))
+    for (const action of actionsToMove(candidate, bucket))
       if (!(await may(action, { key, version, tags }))) throw lacks(action);
     // A bucket policy demands a key with conditions on uploads.
     if (!(await may('s3:PutObject', { ...facts, version: undefined, newTags: tags })))
@@ -128,6 +134,8 @@ export class Planner {
     const { may, s3 } = this.#rekey;
     if (lock === undefined) return;
     if (!(await isLocked(candidate, await may(BYPASS_ACTION, { key, version }), s3))) return;
+    if (candidate.isUpload)
+      throw new Obstacle('It will be locked once it is complete. Abort it, and upload it under the new key.');
     if (lock.hold) throw new Obstacle('It can move to another key once its legal hold is lifted.');
     const bypass = lock.retention?.mode === 'GOVERNANCE' ? `, or with ${BYPASS_ACTION}` : '';
     throw new Obstacle(`It can move to another key when its retention ends${bypass}.`, lock.retention?.until);
@@ -141,11 +149,12 @@ function isAnotherKey(wrap: Wrap, material: CurrentMaterial | undefined): boolea
 }
 
 /** Returns the actions that read the candidate and delete it permanently. */
-function actionsToMove({ isUpload, version }: Candidate): readonly S3Action[] {
-  if (isUpload) return ['s3:GetObject', 's3:AbortMultipartUpload'];
-  return version === undefined
-    ? ['s3:GetObject', 's3:DeleteObject']
-    : ['s3:GetObjectVersion', 's3:DeleteObjectVersion'];
+function actionsToMove({ isUpload }: Candidate, { value }: StoredBucket): readonly S3Action[] {
+  const onVersion: readonly S3Action[] =
+    value.versioning === undefined
+      ? ['s3:GetObject', 's3:DeleteObject']
+      : ['s3:GetObjectVersion', 's3:DeleteObjectVersion'];
+  return isUpload ? [...onVersion, 's3:AbortMultipartUpload'] : onVersion;
 }
 
 const lacks = (action: S3Action): Obstacle => new Obstacle(`You need the permission ${action} for it.`);

@@ -13,6 +13,7 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { openPartHead, sealPartHead } from '../../envelope/part-list.ts';
 import { inheritKeys } from '../earlier-keys.ts';
+import { newLock } from '../lock.ts';
 import {
   type PartRow,
   partTable,
@@ -70,8 +71,10 @@ async function planUpload(
 ): Promise<Planned | 'unchanged'> {
   const head = await uploadHead(bucket, key, upload, s3);
   const { created: modified, head: sealedHead } = upload.value;
+  const lock = newLock(bucket.value.lock, upload.value.lock, s3.clock.now());
   const candidate = {
     ...upload.value,
+    ...(lock && { lock }),
     key,
     version: undefined,
     isUpload: true,

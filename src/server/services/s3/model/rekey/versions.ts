@@ -219,6 +219,7 @@ class VersionPage implements Disposable {
       ...kept,
       ...head,
       earlier: inheritKeys('rekey', row.value, bucket, s3.clock.now()),
+      ...(kept.version === undefined && { firstGeneration: kept.firstGeneration ?? kept.generation }),
       generation,
       gmac,
       ...(parts && { parts }),
