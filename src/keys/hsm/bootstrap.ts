@@ -2,6 +2,7 @@
  * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup.
  * Initialization and activation also rewrite it.
  */
+import { withOwnPassword } from './quorum/administrators.ts';
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
@@ -13,7 +14,7 @@ import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
 import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
-import { newUser, withOwnPassword } from './users/users.ts';
+import { newUser } from './users/users.ts';
 
 type NewCluster = ValueOf<'cluster'>;
 type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;

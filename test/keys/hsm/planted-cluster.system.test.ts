@@ -34,7 +34,12 @@ async function linkTo(hsm: HostedHsm, hsmId: string, key: KeyObject) {
     met.resolve();
     return {};
   };
-  const routes = routesOf(peerMessages, { meet, changes: () => ({}), caughtUp: () => ({}), isExclusive: () => ({ isExclusive: false }) });
+  const routes = routesOf(peerMessages, {
+    meet,
+    changes: () => ({}),
+    caughtUp: () => ({}),
+    isExclusive: () => ({ isExclusive: false }),
+  });
   const link = new HsmLink(socket, peerMessages, { routes, pauseWhenBlocked: false });
   await met.promise;
   return link;

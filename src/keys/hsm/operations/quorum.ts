@@ -1,7 +1,7 @@
 /** The handlers that set the quorum, and that list and approve pending requests. */
 import { HsmError, membersDown } from '../protocol/errors.ts';
-import { MAX_QUORUM } from '../protocol/values.ts';
 import { REQUESTS_PAGE } from '../protocol/quorum.ts';
+import { MAX_QUORUM } from '../protocol/values.ts';
 import { describeQuorum, requireAdministratorsFor } from '../quorum/administrators.ts';
 import type { Hsm, Operations } from './operation.ts';
 

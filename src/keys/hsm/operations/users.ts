@@ -1,13 +1,11 @@
 import { HsmError } from '../protocol/errors.ts';
 import { type UserRole, userRoles } from '../protocol/values.ts';
-import { isAdministrator, requireSpareAdministrator } from '../quorum/administrators.ts';
+import { hasOwnPassword, isAdministrator, requireSpareAdministrator, withOwnPassword } from '../quorum/administrators.ts';
 import type { Session } from '../users/sessions.ts';
 import {
   checkCredentials,
-  hasOwnPassword,
   isPasswordOf,
   newUser,
-  withOwnPassword,
   withoutPassword,
 } from '../users/users.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';

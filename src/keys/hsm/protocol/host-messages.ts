@@ -16,8 +16,7 @@ import {
   u64,
 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
-import { quorumStatus } from './values.ts';
-import { HANDLE, isTime, LINEAGE } from './values.ts';
+import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
 const position = { records: u64, tag: bytes } as const;

@@ -1,5 +1,16 @@
 /** The values in messages, and their limits. */
-import { bytes, checked, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
+import {
+  bytes,
+  checked,
+  type FieldType,
+  flag,
+  list,
+  struct,
+  text,
+  u8,
+  u32,
+  u64,
+} from '../../../base/wire/codec.ts';
 
 /**
  * The states of an HSM.
@@ -159,5 +170,9 @@ export const quorumSize = checked(u8, 'size of a quorum', (size) => size >= 1 &&
  * - `since`: the quorum has had at least this size since then, in milliseconds since 1970.
  * - `givenPasswords`: the number of administrators whose password another administrator may know.
  */
-export const quorumStatus = struct({ size: quorumSize, since: checked(u64, 'time', isTime), givenPasswords: u32 });
+export const quorumStatus = struct({
+  size: quorumSize,
+  since: checked(u64, 'time', isTime),
+  givenPasswords: u32,
+});
 export type QuorumStatus = FieldType<typeof quorumStatus>;

@@ -3,7 +3,6 @@ import type { AuditFacts } from '../files/audit-log.ts';
 import type { Vault } from '../files/vault.ts';
 import { publicKeyOf } from '../objects/material.ts';
 import type { HsmObject } from '../objects/object.ts';
-import { valueAt } from '../operations/operation.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
 import type { Action, KeyShown } from '../protocol/quorum.ts';
 import { keyOrigins } from '../protocol/values.ts';
@@ -18,7 +17,7 @@ export function showKey(vault: Vault, key: HsmObject): KeyShown {
     label,
     firstLabel: first?.label ?? '',
     owner,
-    origin: valueAt(keyOrigins, key.origin, 'origin'),
+    origin: keyOrigins[key.origin] ?? 'imported',
     neverExtractable,
     fingerprint: fingerprintOf(key),
   };

@@ -1,14 +1,31 @@
 /** Reads the quorum and the administrators from the vault. */
-import type { Vault } from '../files/vault.ts';
+import type { KindName, ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { QuorumDescription } from '../protocol/quorum.ts';
 import { type QuorumStatus, userRoles } from '../protocol/values.ts';
-import { hasOwnPassword, type User } from '../users/users.ts';
+
+type User = ValueOf<'user'>;
+
+/** The part of the vault that is read here. */
+interface Objects {
+  get<K extends KindName>(kind: K, id: string): ValueOf<K> | undefined;
+  entries<K extends KindName>(kind: K): Iterable<readonly [string, ValueOf<K>]>;
+}
+
+/** Version 0.3.0 treats a password's version as opaque, so it can share a cluster with users that have this. */
+const OWN_PASSWORD = '/own';
+
+/** Whether an administrator chose its password itself. Otherwise the one who set it could act as both. */
+export const hasOwnPassword = ({ version }: User): boolean => version.endsWith(OWN_PASSWORD);
+
+/** Returns an administrator for which `hasOwnPassword` holds. */
+export const withOwnPassword = (user: User): User => ({ ...user, version: user.version + OWN_PASSWORD });
+
 
 export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';
 
 /** The administrators are sorted by name. */
-export function describeQuorum(vault: Vault): QuorumDescription {
+export function describeQuorum(vault: Objects): QuorumDescription {
   const administrators = [...vault.entries('user')]
     .filter(([, user]) => isAdministrator(user))
     .map(([name, user]) => ({ user: name, hasOwnPassword: hasOwnPassword(user) }))
@@ -17,14 +34,14 @@ export function describeQuorum(vault: Vault): QuorumDescription {
 }
 
 /** Returns undefined if the cluster has never had a quorum. */
-export function quorumStatusOf(vault: Vault): QuorumStatus | undefined {
+export function quorumStatusOf(vault: Objects): QuorumStatus | undefined {
   if (vault.get('quorum', 'quorum') === undefined) return undefined;
   const { size, since, administrators } = describeQuorum(vault);
   return { size, since, givenPasswords: administrators.filter((each) => !each.hasOwnPassword).length };
 }
 
 /** Throws `refused` unless the cluster has more than `size` administrators, each with its own password. */
-export function requireAdministratorsFor(vault: Vault, size: number): void {
+export function requireAdministratorsFor(vault: Objects, size: number): void {
   if (size === 1) return;
   const { administrators } = describeQuorum(vault);
   if (administrators.length <= size)
@@ -41,7 +58,7 @@ export function requireAdministratorsFor(vault: Vault, size: number): void {
 }
 
 /** Throws `refused` unless there would still be more administrators than the quorum without one of them. */
-export function requireSpareAdministrator(vault: Vault): void {
+export function requireSpareAdministrator(vault: Objects): void {
   const { size, administrators } = describeQuorum(vault);
   if (size > 1 && administrators.length - 1 <= size)
     throw new HsmError(

@@ -19,9 +19,8 @@ import {
 } from '../protocol/quorum.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
-import { hasOwnPassword } from '../users/users.ts';
 import { auditDetailsOf } from './actions.ts';
-import { isAdministrator } from './administrators.ts';
+import { hasOwnPassword, isAdministrator } from './administrators.ts';
 
 const ID_SIZE = 6;
 

@@ -12,15 +12,6 @@ export type User = ValueOf<'user'>;
 
 const newVersion = (): string => randomBytes(8).toString('hex');
 
-/** Version 0.3.0 treats a password's version as opaque, so it can share a cluster with users that have this. */
-const OWN_PASSWORD = '/own';
-
-/** Whether an administrator chose its password itself. Otherwise the one who set it could act as both. */
-export const hasOwnPassword = ({ version }: User): boolean => version.endsWith(OWN_PASSWORD);
-
-/** Returns an administrator for which `hasOwnPassword` holds. */
-export const withOwnPassword = (user: User): User => ({ ...user, version: user.version + OWN_PASSWORD });
-
 /** Whether this is the user's present password. Rejects with `busy`. */
 export const isPasswordOf = async (user: User, password: string): Promise<boolean> =>
   isRandomPassword(password, user) || isPassword(password, user);
