@@ -2,7 +2,7 @@
  * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup.
  * Initialization and activation also rewrite it.
  */
-import { withOwnPassword } from './quorum/administrators.ts';
+
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
@@ -12,6 +12,7 @@ import type { Change, Vault } from './files/vault.ts';
 import { newUnlockCode } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
+import { withOwnPassword } from './quorum/administrators.ts';
 import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';

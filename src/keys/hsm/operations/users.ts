@@ -1,13 +1,13 @@
 import { HsmError } from '../protocol/errors.ts';
 import { type UserRole, userRoles } from '../protocol/values.ts';
-import { hasOwnPassword, isAdministrator, requireSpareAdministrator, withOwnPassword } from '../quorum/administrators.ts';
-import type { Session } from '../users/sessions.ts';
 import {
-  checkCredentials,
-  isPasswordOf,
-  newUser,
-  withoutPassword,
-} from '../users/users.ts';
+  hasOwnPassword,
+  isAdministrator,
+  requireSpareAdministrator,
+  withOwnPassword,
+} from '../quorum/administrators.ts';
+import type { Session } from '../users/sessions.ts';
+import { checkCredentials, isPasswordOf, newUser, withoutPassword } from '../users/users.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
 
 type Names = 'createUser' | 'deleteUser' | 'listUsers' | 'changePassword' | 'discardPassword';

@@ -21,7 +21,6 @@ export const hasOwnPassword = ({ version }: User): boolean => version.endsWith(O
 /** Returns an administrator for which `hasOwnPassword` holds. */
 export const withOwnPassword = (user: User): User => ({ ...user, version: user.version + OWN_PASSWORD });
 
-
 export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';
 
 /** The administrators are sorted by name. */
