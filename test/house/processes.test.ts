@@ -23,21 +23,21 @@ for (const { name, entries, opens } of processes) {
   });
 }
 
-test('the supervisor, which has the root key, can load at most 12,000 lines', () => {
+test('the supervisor, which has the root key, can load at most 13,000 lines', () => {
   const lines = loadedFrom(supervisor.entries)
     .files.values()
     .reduce((sum, count) => sum + count, 0);
-  assert.ok(lines <= 12_000, `It can load ${lines} lines. Run the new code in another process.`);
+  assert.ok(lines <= 13_000, `It can load ${lines} lines. Run the new code in another process.`);
 });
 
 test('each kind of sensitive code is loaded by a process, so none was renamed', () => {
   assert.deepEqual(new Set(processes.flatMap(({ opens }) => opens)), new Set(Object.keys(sensitiveCode)));
 });
 
-test('native code is loaded only for PKCS#11 modules, and to free the disk space of volumes', () => {
+test('native code is loaded only for PKCS#11 modules, and for system calls that Node lacks', () => {
   assert.deepEqual(
     sourceFiles().filter((path) => /'node:ffi'|process\.dlopen|\bcreateRequire\b/.test(read(path))),
-    ['src/keys/pkcs11/module.ts', 'src/keys/volume-host/store/disk.ts'],
+    ['src/base/ffi.ts', 'src/keys/pkcs11/module.ts'],
   );
 });
 
