@@ -12,6 +12,10 @@ export type User = ValueOf<'user'>;
 
 const newVersion = (): string => randomBytes(8).toString('hex');
 
+/** Whether this is the user's present password. Rejects with `busy`. */
+export const isPasswordOf = async (user: User, password: string): Promise<boolean> =>
+  isRandomPassword(password, user) || isPassword(password, user);
+
 /** Validates the syntax of a user name and a password. Throws `refused`. */
 export function checkCredentials(user: string, password: string): void {
   if (!USER_NAME.test(user))
