@@ -1,15 +1,13 @@
 import { HsmError } from '../protocol/errors.ts';
 import { type UserRole, userRoles } from '../protocol/values.ts';
-import { isAdministrator, requireSpareAdministrator } from '../quorum/administrators.ts';
-import type { Session } from '../users/sessions.ts';
 import {
-  checkCredentials,
   hasOwnPassword,
-  isPasswordOf,
-  newUser,
+  isAdministrator,
+  requireSpareAdministrator,
   withOwnPassword,
-  withoutPassword,
-} from '../users/users.ts';
+} from '../quorum/administrators.ts';
+import type { Session } from '../users/sessions.ts';
+import { checkCredentials, isPasswordOf, newUser, withoutPassword } from '../users/users.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
 
 type Names = 'createUser' | 'deleteUser' | 'listUsers' | 'changePassword' | 'discardPassword';

@@ -9,7 +9,7 @@ import type { Collected } from '../collect/collector.ts';
 import type { FamilyQuorum, QuorumGap } from '../collect/hsm-facts.ts';
 import type { KnownBackup } from '../collect/sources.ts';
 import { joinWords, namesOf } from '../words/party-names.ts';
-import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies, stalledStep } from './backup-steps.ts';
+import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
 
 interface GapWords {
   readonly because: string;
@@ -125,8 +125,9 @@ export function quorumAdvice(
   const open = quorumsOf(collected).filter((quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum));
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
-  const isFinal = ({ backup: { where, kind } }: (typeof copies)[number]) =>
-    where === 'bucket' || kind === 'unknown';
+  // No date can be promised for a repository whose pruning has fallen behind.
+  const isFinal = ({ backup: { where, kind, days }, until }: (typeof copies)[number]) =>
+    where === 'bucket' || kind === 'unknown' || (days !== undefined && until === undefined);
   if (open.length === 0 || gaps.some((gap) => !gapWords(gap).steps) || copies.some(isFinal)) return undefined;
   const day = open
     .map((quorum) => lastDay(quorum, collected))
@@ -159,14 +160,9 @@ function removalSteps({ backups }: FamilyQuorum): readonly string[] {
 
 /** These steps follow the wait, because until then a new backup would copy the earlier ones of the HSMs. */
 function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
-  const snapshots = backups.filter(({ kind }) => kind !== 'repository');
+  if (backups.length === 0) return [];
   return [
-    ...backups.filter(({ kind }) => kind === 'repository').map(stalledStep),
-    ...(snapshots.length > 0
-      ? [
-          'Make sure that the server has a backup from after that date, and delete any that were made while you waited.',
-        ]
-      : []),
-    ...snapshots.flatMap((backup) => (backup.id === REPLACED_DATA ? ERASE_REPLACED : deletionSteps(backup))),
+    'Make sure that the server has a backup from after that date, and delete any single snapshot that was made while you waited.',
+    ...backups.flatMap((backup) => (backup.id === REPLACED_DATA ? ERASE_REPLACED : deletionSteps(backup))),
   ];
 }
