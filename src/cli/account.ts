@@ -1,3 +1,4 @@
+import { registerSecure } from './account/secure.ts';
 import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
@@ -15,6 +16,7 @@ export function registerAccount(program: Command): void {
   registerJoinCode(account);
   registerList(account);
   registerResume(account);
+  registerSecure(account);
   registerCreateAccessKey(account);
   registerRecipient(account);
   registerAnnounceRecipient(account);

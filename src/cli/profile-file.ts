@@ -2,9 +2,9 @@
  * Adds a profile to an AWS credentials file. The checks run before the key is created, so that its secret is
  * not lost.
  */
-import { access, constants, open, stat } from 'node:fs/promises';
+import { access, chown, constants, open, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readFileIfExists } from '../base/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../base/files/durable-file.ts';
 import {
   credentialsSection,
   hasProfile,
@@ -57,6 +57,39 @@ export async function appendSection(file: string, section: string): Promise<void
     await handle.sync();
   } finally {
     await handle.close();
+  }
+}
+
+/** Splits a credentials file into its sections, each with its header. */
+const sectionsOf = (text: string): readonly string[] => text.split(/^(?=[ \t]*\[)/m);
+const KEY_ID = /^([ \t]*aws_access_key_id[ \t]*=[ \t]*)(\S+)/m;
+const SECRET = /^([ \t]*aws_secret_access_key[ \t]*=[ \t]*)\S+/m;
+const hasKey = (section: string, id: string): boolean => KEY_ID.exec(section)?.[2] === id;
+
+/** Returns the real paths of the files that have a profile with the access key. It skips unreadable ones. */
+export async function filesWithKey(files: readonly string[], id: string): Promise<readonly string[]> {
+  const found = new Set<string>();
+  for (const file of files) {
+    const text = await readFileIfExists(file).catch(() => undefined);
+    if (sectionsOf(text ?? '').some((section) => hasKey(section, id))) found.add(await realpath(file));
+  }
+  return [...found];
+}
+
+/** Puts a new key into every profile that has the access key `id`, and keeps the rest of each file. */
+export async function replaceKey(files: readonly string[], id: string, key: ProfileKey): Promise<void> {
+  if (!/^\w+ [\w+/=]+$/.test(`${key.accessKeyId} ${key.secretAccessKey}`))
+    throw new Failure('The server has returned an invalid access key.');
+  const replace = (section: string) =>
+    section
+      .replace(KEY_ID, (_, name) => name + key.accessKeyId)
+      .replace(SECRET, (_, name) => name + key.secretAccessKey);
+  for (const file of files) {
+    const sections = sectionsOf((await read(file)) ?? '');
+    const { uid, gid } = await stat(file);
+    await replaceFileDurably(file, sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join(''), 0o600);
+    // Root may run this on the file of the server's user.
+    if (process.getuid?.() === 0) await chown(file, uid, gid);
   }
 }
 

@@ -176,6 +176,7 @@ export const partyKinds = [
   'thief-of-disk',
   'thief-of-backup',
   'thief-of-running-machine',
+  'thief-of-copy',
 ] as const;
 export type PartyKind = (typeof partyKinds)[number];
 

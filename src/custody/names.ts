@@ -119,3 +119,5 @@ export interface Names {
   readonly places: readonly string[];
   readonly secrets: readonly string[];
 }
+/** The party that has stolen the seal and the data, once the operator has reported that. */
+export const PAST_THIEF = 'thief-of-copy';

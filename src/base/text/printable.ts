@@ -52,3 +52,9 @@ export const quoteLinesForShell = (word: string): string =>
 
 const inOctal = (character: string): string =>
   `'$'${Array.from(new TextEncoder().encode(character), (byte) => `\\${byte.toString(8)}`).join('')}''`;
+
+/** A template tag that quotes every value for a shell. A list becomes several words. */
+export const shellCommand = (
+  text: TemplateStringsArray,
+  ...values: readonly (string | readonly string[])[]
+): string => String.raw(text, ...values.map((value) => [value].flat().map(quoteForShell).join(' ')));

@@ -1,5 +1,6 @@
 /** Formats the custody report for a terminal. */
 
+import { theftText } from './theft-text.ts';
 import { witnessSentence } from '../../server/custody/model/checkpoint.ts';
 import type { Report } from '../../server/custody/model/report.ts';
 import { crosswalk } from '../../server/custody/report/crosswalk.ts';
@@ -49,6 +50,7 @@ function answerLines(report: Report, columns: number, target: Target): readonly 
     ...[...report.warnings.map((warning) => `WARNING: ${warning}`), ...supposition(report)].flatMap(
       (line) => [...paragraph(line, width), ''],
     ),
+    ...(report.theft ? theftText(report.theft, width, target) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
     ...(only !== undefined && others.length === 0 ? subjectText(only, width, target) : []),

@@ -1,7 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../keys/seal/state.ts';
-import { exposedAfterRotation } from '../../server/custody/words/seal-exposures.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';
@@ -14,22 +13,32 @@ const POLL_MS = 200;
 /** The server has no socket while it rotates, so this command cannot distinguish that from a crash. */
 const WAIT_MS = 15 * 60_000;
 
+const STOLEN_WARNING =
+  'Connections to volumes end, and every account is told of the theft. That cannot be undone.\nTo confirm: lockholm seal rotate';
+const AFTER_THEFT =
+  'The theft is recorded. The thief still has all access keys and KMS keys. For what remains to be done: lockholm custody report';
+const AFTER_ROUTINE =
+  'Such a copy still has all access keys and KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
+
 export function registerRotate(seal: Command): void {
   const command = seal
     .command('rotate')
     .description('replace the root, domain, row and session keys, so that an old copy opens no later secret')
+    .option('--stolen', 'the seal and a backup may be in other hands: tell every account, and list what remains')
     .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
   addServerOptions(withRequestOptions(command)).action(async (options) => {
     const { data, json, yes } = options;
-    if (await writeRequest(data, 'RotateSeal', {}, options)) return;
+    const input = options.stolen ? { Stolen: true } : {};
+    if (await writeRequest(data, 'RotateSeal', input, options)) return;
     if (!yes)
       throw new Failure(
         'The server serves no requests while it rotates, all STS sessions and import tokens end, and unencrypted volumes get\n' +
           'new connection keys. Your copy of the seal must be replaced.\n' +
-          'To confirm: lockholm seal rotate --yes',
+          (options.stolen ? `${STOLEN_WARNING} --stolen --yes` : 'To confirm: lockholm seal rotate --yes'),
         EXIT_USAGE,
       );
-    await followRotation(await callOperator(data, 'RotateSeal', {}), data, json);
+    await followRotation(await callOperator(data, 'RotateSeal', input), data, json);
+    if (!json) print(options.stolen ? AFTER_THEFT : AFTER_ROUTINE);
   });
 }
 
@@ -56,19 +65,7 @@ async function waitForRotation(data: string): Promise<SealState> {
 
 function showRotated(state: SealState): void {
   showChanged(state);
-  const fixed = state.Slots.filter(({ Fixed }) => Fixed).map(
-    ({ Id }) =>
-      [
-        `the key of the slot ${Id}, which also opens the new seal`,
-        'change it, add the slot again, and rotate',
-      ] as const,
-  );
-  print(
-    [
-      '',
-      'An old copy of seal and data opens no secret that is created from now on.',
-      'It still has these, and so can read new data under them. Replace them if such a copy may be in other hands:',
-      ...[...fixed, ...exposedAfterRotation].map(([what, remedy]) => `  - ${what}: ${remedy}`),
-    ].join('\n'),
-  );
+  print('\nAn old copy of seal and data opens no secret that is created from now on.');
+  for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
+    print(`But the key of the slot ${Id} also opens the new seal. If others may have it: change it, add the slot again, and rotate.`);
 }

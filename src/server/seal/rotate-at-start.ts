@@ -1,5 +1,6 @@
 /** The start of a front that rotates the seal: docs/internals/decisions/seal-slots.md. */
 
+import { endStolenSeal } from './stolen.ts';
 import { hostname } from 'node:os';
 import { ServiceError } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -144,6 +145,7 @@ export async function rotateSeal(
     const time = front.clock.now();
     await recordRotation(rows, authenticator, sealGeneration, { families: await hsmFamilies(rows), time });
     await scheduleRenewal(rows, Generation, time);
+    await endStolenSeal(rows, front.clock.now());
     await front.dropSealedRows(rows);
   }
   await front.stopLeading();

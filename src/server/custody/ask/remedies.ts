@@ -11,7 +11,7 @@
  * `moveTo` encrypts the data again under a new key.
  */
 
-import { quoteForShell } from '../../../base/text/printable.ts';
+import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
 import {
@@ -55,10 +55,6 @@ export interface Situation {
 }
 
 const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
-
-/** Tenants choose names and Sids, so every value in a command is quoted. */
-const sh = (text: TemplateStringsArray, ...values: readonly (string | readonly string[])[]): string =>
-  String.raw(text, ...values.map((value) => [value].flat().map(quoteForShell).join(' ')));
 
 const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
   facts.filter((fact) => !isGone(fact));

@@ -13,6 +13,8 @@
  *    inherit their laws from it.
  */
 
+import { theftFacts } from '../theft/facts.ts';
+import type { TheftParts } from '../theft/report.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
 import { distinctFacts, type Fact, type Facts, withNewParties } from '../../../custody/facts.ts';
@@ -112,6 +114,11 @@ export class Collector {
   get disks(): Disks {
     return this.#common.disks;
   }
+  /** Undefined unless the operator has reported a theft. */
+  get theft(): TheftParts | undefined {
+    const { stolen, disks } = this.#common;
+    return stolen && { stolen, disks, rows: this.#sources.rows };
+  }
   get custodianContext(): CustodianContext {
     return this.#common;
   }
@@ -179,9 +186,10 @@ export class Collector {
       ),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
+    const allAccounts = [...accounts, ...[...others].map((id) => this.#otherAccount(id))];
     const secrets = findSecrets({
       keys,
-      accounts: [...accounts, ...[...others].map((id) => this.#otherAccount(id))],
+      accounts: allAccounts,
       holdings,
       domainKeys,
       sessionKeysSince: this.#sources.sessionKeysSince(),
@@ -231,6 +239,7 @@ export class Collector {
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
       ...formerFacts(accessPeriods, facts),
+      ...(this.theft ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts }) : []),
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];

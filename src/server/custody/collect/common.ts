@@ -1,6 +1,8 @@
 /**
  * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
  */
+import { Stolen } from '../theft/stolen.ts';
+import { theftWarnings } from '../theft/report.ts';
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
@@ -43,6 +45,8 @@ export interface Common {
   readonly history: readonly DeclaredSince[];
   readonly lostDeclarations: readonly DeclarationsEntry[];
   readonly unreachable: UnreachableClusters;
+  /** Undefined unless the operator has reported a theft. */
+  readonly stolen: Stolen | undefined;
 }
 
 /** If `again` is set, the HSMs are not queried again. If `reach` is given, that graph is reused. */
@@ -80,12 +84,14 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
   const accessPeriods = accessPeriodsOf(history, known);
   const proxies = await XksProxies.open(rows);
   const lostDeclarations = missingDeclarations(entries, history);
+  const stolen = await Stolen.open(rows, accounts);
   const common = {
+    stolen,
     proxies,
     custodians,
     people,
     declared: [...declared, ...atWorst],
-    warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
+    warnings: [...theftWarnings(stolen), ...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
     machine,
     domainKeys,
     backups,

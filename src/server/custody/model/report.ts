@@ -3,7 +3,7 @@
  * in packed.ts.
  */
 
-import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
+import type { PartyGroup, TheftItemKind } from '../../../base/aws/shapes/lockholm.ts';
 import type { CellReport } from '../../../custody/cell.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { Question, Subject } from '../../../custody/judge.ts';
@@ -151,6 +151,23 @@ export interface ReportCheckpoint {
   readonly witnesses: readonly string[];
 }
 
+/** A theft of seal and data that the operator has reported. */
+export interface TheftReport {
+  readonly reported: string;
+  /** Sentences about what no step can take back. */
+  readonly forEver: string;
+  /** Everything through which the thief reads new data, in the order in which to end it. */
+  readonly remaining: readonly {
+    /** Empty for the server itself. */
+    readonly account: string;
+    readonly kind: TheftItemKind;
+    readonly name: string;
+    readonly why: string;
+    /** A command starts in lower case, and work by hand is a sentence. */
+    readonly steps: readonly string[];
+  }[];
+}
+
 export interface Report {
   readonly format: typeof REPORT_FORMAT;
   readonly version: typeof REPORT_VERSION;
@@ -167,6 +184,8 @@ export interface Report {
   readonly stopped: boolean;
   /** Reasons why the answers are less certain than they look. They belong before the answers. */
   readonly warnings: readonly string[];
+  /** It is in the last page of a report on everything. */
+  readonly theft?: TheftReport;
   /** Sentences about the custodians' rules, and the ways around them. */
   readonly custodians: readonly string[];
   readonly subjects: readonly SubjectReport[];

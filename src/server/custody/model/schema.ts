@@ -1,6 +1,6 @@
 /** The JSON schema (draft 2020-12) of a report. */
 import Type from 'typebox';
-import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
+import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../../../custody/facts-file.ts';
 import { levels } from '../../../custody/levels.ts';
 import { subjectKinds } from '../collect/found-subject.ts';
@@ -129,6 +129,15 @@ export function reportSchema(): object {
       endpoint: text,
       stopped: flag,
       warnings: list(text),
+      theft: Type.Optional(
+        object({
+          reported: time,
+          forEver: text,
+          remaining: list(
+            object({ account: text, kind: Type.Enum(theftItemKindValues), name: text, why: text, steps: list(text) }),
+          ),
+        }),
+      ),
       custodians: list(text),
       groups: { type: 'object', additionalProperties: ref('group') },
       subjects: list(ref('subject')),

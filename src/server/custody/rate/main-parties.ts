@@ -14,7 +14,7 @@ import {
 } from '../../../custody/actors.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
 import type { Judged } from '../../../custody/judge.ts';
-import { ANYBODY, SLOT_HOLDERS, XKS_PROVIDER } from '../../../custody/names.ts';
+import { ANYBODY, PAST_THIEF, SLOT_HOLDERS, XKS_PROVIDER } from '../../../custody/names.ts';
 import { declaredLaws } from '../../../custody/rules/authority.ts';
 import { UNKNOWN_PARTY } from '../../../custody/rules/unknown.ts';
 import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
@@ -67,6 +67,7 @@ export function mainParties(judged: Judged): readonly Actor[] {
     ...(hasOther ? [other] : []),
     ...present('intruder'),
     ...present('thief'),
+    ...(judged.everybody.includes(PAST_THIEF) ? actorsOf(judged).filter(({ id }) => id === PAST_THIEF) : []),
     jointActor(judged, 'strangers'),
   ];
 }
@@ -142,6 +143,7 @@ export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
   if (parties.length === 1 && parties.every((party) => judged.parties.kind(party) === XKS_PROVIDER))
     return kind === 'authority' ? 'can order the provider' : 'calls your XKS proxy';
   if (kind === 'provider' && parties.length === 1) return 'your provider';
+  if (kind === PAST_THIEF) return 'has an earlier seal and backup';
   if (kind !== 'authority') return jointRoles[kind as JointGroup] ?? '';
   const groups = parties.map((party) => groupOfParty(judged, party));
   const provider = groups.includes('provider');

@@ -13,7 +13,6 @@ import { machinesOf } from '../collect/nodes.ts';
 import type { People } from '../collect/people.ts';
 import type { Credentials, Machine, Sources } from '../collect/sources.ts';
 import { joinWords, partyWords } from '../words/party-names.ts';
-import { exposedAfterRotation } from '../words/seal-exposures.ts';
 
 const LISTED = 3;
 
@@ -21,7 +20,7 @@ export async function custodianNotes(
   { custodianContext: { custodians, people, credentials }, backups, machine }: Collector,
   { rows, now, approvedActions = () => listActions(rows) }: Sources,
 ): Promise<readonly string[]> {
-  const sealed = sealNotes(machine, credentials);
+  const sealed = sealNotes(machine);
   if (custodians === undefined)
     return ['This server has no custodians: its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
@@ -62,7 +61,7 @@ export async function custodianNotes(
   ];
 }
 
-function sealNotes(machine: Machine, credentials: readonly Credentials[]): readonly string[] {
+function sealNotes(machine: Machine): readonly string[] {
   // The seals of nodes can have different slots, but they have the same root key.
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const { rotated } = machine.seal;
@@ -73,14 +72,9 @@ function sealNotes(machine: Machine, credentials: readonly Credentials[]): reado
     ),
   ];
   if (rotated === undefined) return slots;
-  const exposed = exposedAfterRotation.map(([what, remedy]) => `${what} (${remedy})`);
   return [
     ...slots,
-    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. It still has these, if they are older: ${exposed.join('; ')}.`,
-    ...listing(
-      'These access keys are older than that rotation',
-      credentials.filter(({ created }) => created <= rotated).map(({ accessKeyId }) => accessKeyId),
-    ),
+    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. It still has the access keys and KMS keys of that time, unless they were replaced.`,
   ];
 }
 

@@ -14,6 +14,8 @@
  * page of a report reuses the graph of principals, if it is requested soon enough.
  */
 
+import { inCallOrder, mapInBatches } from './batches.ts';
+import { theftReport, withTheftAdvice } from '../theft/report.ts';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
@@ -91,33 +93,6 @@ export interface Explanation {
 export interface ExplainedPath {
   readonly others: readonly string[];
   readonly steps: readonly Step[];
-}
-
-/** The number of subjects processed concurrently, so that their waits for the store overlap. */
-const BATCH_SIZE = 20;
-
-async function mapInBatches<In, Out>(
-  all: readonly In[],
-  each: (one: In) => Promise<Out>,
-): Promise<readonly Out[]> {
-  const done: Out[] = [];
-  for (let at = 0; at < all.length; at += BATCH_SIZE)
-    done.push(...(await Promise.all(all.slice(at, at + BATCH_SIZE).map(each))));
-  return done;
-}
-
-/**
- * Wraps `collect` so that its calls resolve in the order in which they were made. The first subject of a
- * group represents the whole group, so that choice must not depend on which read finishes first.
- */
-function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
-  let previous: Promise<unknown> = Promise.resolve();
-  return (found) => {
-    const own = collect(found);
-    const settled = Promise.allSettled([previous, own]).then(() => turn());
-    previous = settled;
-    return settled.then(() => own);
-  };
 }
 
 /**
@@ -210,7 +185,8 @@ export class Reporter {
       this.#continued = { cursor: next, reach: collector.callers.reach, until: now() + NEXT_PAGE_MS };
     const lost = next === undefined ? this.#missing(collector) : [];
     const page = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
-    return { ...page, ...(next === undefined ? {} : { next }) };
+    if (next !== undefined) return { ...page, next };
+    return collector.theft ? { ...page, theft: await theftReport(collector.theft) } : page;
   }
 
   #takeGraph(cursor: string | undefined): Reach | undefined {
@@ -322,7 +298,7 @@ export class Reporter {
       audience,
     });
     const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
-    const answer = answerOf(standing, calls, advice);
+    const answer = await withTheftAdvice(answerOf(standing, calls, advice), collector.theft, found, standing);
     const log = await describeLog(this.#parts.tree);
     // A hypothetical answer must stay short, so the caveat about thieves moves to its notes.
     const aboutThief = thiefCaveats(answer.level, actor);

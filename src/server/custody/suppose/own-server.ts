@@ -6,7 +6,7 @@
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { withDefaults } from '../../../custody/defaults.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../../../custody/facts.ts';
-import { FRONT, OBJECT_BUCKET } from '../../../custody/names.ts';
+import { FRONT, OBJECT_BUCKET, PAST_THIEF } from '../../../custody/names.ts';
 import { Parties } from '../../../custody/parties.ts';
 import { World } from '../../../custody/rules/clause.ts';
 import { groupOfParty } from '../rate/main-parties.ts';
@@ -44,6 +44,7 @@ export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const isTheirs = (party: string) =>
     provider.includes(party) || parties.kind(party) === 'former-administrator';
   const moved = facts.flatMap((fact): readonly Fact[] => {
+    if ('party' in fact && fact.party === PAST_THIEF) return fact.fact === 'party' ? [fact] : [];
     if (!('party' in fact) || !isTheirs(fact.party) || ['party', 'law', 'disclosed'].includes(fact.fact))
       return [fact];
     return powers.includes(fact.fact) ? [{ ...fact, party: you, basis: supposed }] : [];

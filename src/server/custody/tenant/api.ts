@@ -2,6 +2,7 @@
  * The custody operations of one account: those that it shares with the operator, and those of the console.
  */
 
+import { theftSummary } from '../theft/words.ts';
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
@@ -48,7 +49,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
     },
 
     async ListCustodyFindings({ After }) {
-      const { subjects, omitted, warnings, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
+      const { subjects, omitted, warnings, theft, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),
         Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
@@ -59,7 +60,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
           Subjects: named.map(({ name }) => name),
         })),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
-        Warnings: warnings,
+        Warnings: [...warnings, ...(theft ? [theftSummary(theft)] : [])],
         Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
         Next: next,
       };

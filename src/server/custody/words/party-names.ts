@@ -111,6 +111,7 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
     'thief of the backup',
     'backup thief',
   ),
+  'thief-of-copy': defineNames('the past thief', 'past thief', 'thief of the stolen copy'),
   'thief-of-running-machine': defineNames('a thief of the running machine', 'thief of the running machine'),
 };
 

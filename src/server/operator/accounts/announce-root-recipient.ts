@@ -8,6 +8,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import {
   ageRecipient,
+  NOTICE_DAYS,
   recipientAt,
   recipientTable,
   requireRecipient,
@@ -16,8 +17,6 @@ import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
-
-const NOTICE_DAYS = 7;
 
 /**
  * Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can

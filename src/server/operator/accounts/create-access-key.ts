@@ -1,3 +1,5 @@
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
 import { accountId, displayName, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -5,7 +7,7 @@ import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
+import { findConfirmedRecipient, recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { effectsChanged } from '../custodians/gate.ts';
@@ -76,10 +78,26 @@ export const encryptionTo = (recipient: string): string =>
 
 async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account: string) {
   const stored = await rows.get(recipientTable, account);
-  const { recipient, announced } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
-  if (stored !== undefined && recipient !== undefined) return { stored, recipient };
+  const time = await clockGuard.trustedTime(clock.now());
+  const { recipient, announced } = recipientAt(stored?.value, time);
+  if (stored !== undefined && recipient !== undefined) {
+    await refuseThiefsRecipient(rows, account, recipient, time);
+    return { stored, recipient };
+  }
   const advice = announced
     ? `The announced one applies from ${isoTime(announced.effective)}.`
     : 'Its owner sets one with lockholm account recipient, or a quorum with lockholm account announce-recipient.';
   throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
+}
+
+/** A thief who can act in the account can set its recipient, and would then receive the new key. */
+async function refuseThiefsRecipient(rows: Rows, id: string, recipient: string, time: number): Promise<void> {
+  const theft = await getTheft(rows);
+  const account = (await rows.get(accountTable, id))?.value;
+  if (theft === undefined || account === undefined || Number.isFinite(accessEnded(theft, account))) return;
+  if ((await findConfirmedRecipient(rows, account.id, time)) !== recipient)
+    throw validationError(
+      `The thief may have set the recipient of account ${id}, because custodians have not confirmed it. ` +
+        'Its owner sets the confirmed one again with lockholm account recipient, or a quorum uses lockholm account announce-recipient.',
+    );
 }

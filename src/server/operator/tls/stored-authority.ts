@@ -9,18 +9,8 @@ import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
-import { settingTable } from '../../platform/database/table.ts';
+import { AUTHORITY_ROW, authorityTable } from '../../platform/auth/stored-authority-row.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
-
-interface AuthorityRow {
-  readonly certificate: string;
-  readonly salt: string;
-  /** The encrypted private key, in base64. */
-  readonly sealed: string;
-}
-
-const authorityTable = settingTable.as<AuthorityRow>();
-const ROW_ID = 'tls-authority';
 
 /**
  * The row MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC is never
@@ -43,7 +33,7 @@ export async function storeAuthority(
   authenticator: RowAuthenticator,
 ): Promise<void> {
   const certificate = await readFile(authorityPath(data), 'utf8');
-  const stored = await rows.get(authorityTable, ROW_ID);
+  const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored?.value.certificate === certificate) return;
   const salt = randomUUID();
   const key = await wrappingKey(salt, authenticator);
@@ -54,7 +44,7 @@ export async function storeAuthority(
     await readFile(authorityKeyPath(data)),
   );
   await rows.commit(
-    authorityTable.upsert(ROW_ID, stored, {
+    authorityTable.upsert(AUTHORITY_ROW, stored, {
       certificate,
       salt,
       sealed: Buffer.concat([ciphertext, tag]).toString('base64'),
@@ -64,7 +54,7 @@ export async function storeAuthority(
 
 /** Deletes the row, whose wrapping key ends with a rotation of the seal. The next start stores it again. */
 export async function dropStoredAuthority(rows: Rows): Promise<void> {
-  const stored = await rows.get(authorityTable, ROW_ID);
+  const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored !== undefined) await rows.commit(authorityTable.delete(stored));
 }
 
@@ -74,7 +64,7 @@ export async function restoreAuthority(
   rows: Rows,
   authenticator: RowAuthenticator,
 ): Promise<void> {
-  const stored = await rows.get(authorityTable, ROW_ID);
+  const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored === undefined) return;
   const { certificate, salt, sealed } = stored.value;
   const key = gcmOpen(

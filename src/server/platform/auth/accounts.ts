@@ -26,6 +26,10 @@ export interface Account {
   readonly hsmLimit?: number;
   /** While the account is suspended, the id of the restore that suspended it. */
   readonly suspendedBy?: string;
+  /** When its owner last took it back from a thief, in milliseconds since the epoch: see theft.ts. */
+  readonly secured?: number;
+  /** Its sessions from before this time are refused. It is in milliseconds since the epoch. */
+  readonly sessionsSince?: number;
   /** Milliseconds since the epoch. */
   readonly created: number;
 }

@@ -4,7 +4,7 @@
  * up on every call.
  */
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
-import { rootArn } from '../../../base/ids.ts';
+import { parseAccountId, rootArn } from '../../../base/ids.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { newAccessKeyId } from './access-keys.ts';
 import { entityArn, type Role, type User } from './directory/entity.ts';
@@ -83,6 +83,7 @@ function isSessionClaims(value: unknown): value is SessionClaims {
     typeof type === 'string' &&
     Object.hasOwn(MAX_DURATIONS_MS, type) &&
     typeof account === 'string' &&
+    parseAccountId(account) !== undefined &&
     typeof source === 'string' &&
     ENTITY_ID.test(source) &&
     typeof issued === 'number' &&

@@ -3,6 +3,7 @@
  * checks.
  */
 
+import { accountTable } from './accounts.ts';
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
@@ -15,6 +16,8 @@ export interface Signer {
   readonly caller: Caller;
   /** The MAC of the row of the user or role; absent for a root user. */
   readonly userMac?: string;
+  /** For a session, the MAC of its account's row. */
+  readonly accountMac?: string | undefined;
 }
 
 /** Resolves with undefined if the key is inactive or its user was deleted. */
@@ -29,7 +32,8 @@ export async function findKeySigner(
 }
 
 /**
- * Resolves with undefined if the claims belong to another access key, or if their role or user was deleted.
+ * Resolves with undefined if the claims belong to another access key, if their role or user was deleted, or
+ * if their account has ended its sessions.
  */
 export async function findSessionSigner(
   accessKeyId: string,
@@ -37,10 +41,13 @@ export async function findSessionSigner(
   rows: Rows,
 ): Promise<Signer | undefined> {
   if (claims.accessKeyId !== accessKeyId) return undefined;
-  if (claims.source === '') return { caller: sessionCaller(claims, undefined) };
+  const account = await rows.get(accountTable, claims.account);
+  if (claims.issued * 1000 < (account?.value.sessionsSince ?? 0)) return undefined;
+  const accountMac = account?.mac;
+  if (claims.source === '') return { caller: sessionCaller(claims, undefined), accountMac };
   const source = await rows.get(userOrRoleTable, claims.source);
   if (source?.value.account !== claims.account) return undefined;
-  return { caller: sessionCaller(claims, source.value), userMac: source.mac };
+  return { caller: sessionCaller(claims, source.value), userMac: source.mac, accountMac };
 }
 
 /** The parts that the verifiers of both signature versions use. */

@@ -1,5 +1,8 @@
 /** The operator's operations on the seal: docs/operate/seals.md. */
 
+import { reportTheft } from '../../platform/auth/theft.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
+import { joinChanges } from '../../platform/database/table.ts';
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { isAgeRecipient } from '../../../base/crypto/age.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -14,7 +17,7 @@ import {
   sealShape,
   slotInWords,
 } from '../../../keys/seal/state.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import {
   type Description,
   type OperatorCall,
@@ -57,11 +60,11 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy }: Seal
     };
   };
   /** The change is journalled, and its approval is spent, before the seal is written. */
-  const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
+  const run = (change: SealChange, call: OperatorCall, rowsChange: RowsChange = {}): Promise<SealState> =>
     changes.run(async () => {
       await describe(change);
       await seal({ call: 'prepare', ...change });
-      await call.commit({});
+      await call.commit(rowsChange);
       const state = await seal({ call: 'apply' });
       await sealChanges.announce();
       return state;
@@ -103,20 +106,34 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy }: Seal
     }),
     operatorOperation({
       name: 'RotateSeal',
-      input: structure({}),
+      input: structure({ Stolen: flag }, ['Stolen']),
       output: sealShape,
       readOnly: false,
-      approval: { describe: () => describe({ change: 'rotate' }) },
-      audit: [],
-      async run(_, call) {
+      approval: {
+        async describe({ Stolen }) {
+          const found = await describe({ change: 'rotate' });
+          return Stolen ? { ...found, effects: [...found.effects, ...THEFT_EFFECTS] } : found;
+        },
+      },
+      audit: ['Stolen'],
+      async run({ Stolen }, call) {
         // The rotation cannot end without these rows, so a damaged one must stop it before it begins.
         if ((await hsmFamilies(rows)).length > MAX_FAMILIES)
           throw validationError(`A seal cannot be rotated with more than ${MAX_FAMILIES} clusters of HSMs.`);
-        return run({ change: 'rotate' }, call);
+        return run({ change: 'rotate' }, call, Stolen ? await announceTheft(call, rows) : {});
       },
     }),
   ];
 }
+
+const THEFT_EFFECTS = [
+  'Record that the seal and the data were stolen, and tell every account. That cannot be undone.',
+  'End the connections to all volumes.',
+];
+
+/** Every account gets the event. An approved call is copied to all of them anyway. */
+const announceTheft = async (call: OperatorCall, rows: Rows): Promise<RowsChange> =>
+  joinChanges(await reportTheft(rows, call.time), call.approved ? {} : await copyEventTo('all', call, rows));
 
 /** Throws ValidationException for a change that cannot be made. */
 async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): Promise<readonly string[]> {

@@ -27,6 +27,8 @@ export interface Disk
   readonly hasContent: boolean;
   readonly isPending: boolean;
   readonly sharedWith: readonly string[];
+  /** Absent for a snapshot. */
+  readonly zone?: string | undefined;
   readonly attachment?: Attachment | undefined;
 }
 

@@ -115,7 +115,7 @@ export {
   recordUnwrapped,
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
-export { type GrantRecord, Grants } from './grants.ts';
+export { type GrantRecord, Grants, grantTable } from './grants.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
@@ -150,5 +150,6 @@ export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';
+export { hasOnDemandRotationLeft } from './rules/rotation.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';
 export { kmsProblems };

@@ -3,6 +3,7 @@
  * docs/internals/decisions/custody-reach.md#a-tenants-report.
  */
 
+import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
@@ -35,6 +36,8 @@ import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
 
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
+export { findOutsideRights } from './theft/outside-rights.ts';
+export { canRotateAway } from './theft/stolen-keys.ts';
 
 /** An answer describes the whole account's users and roles, so it is authorised against `*`. */
 const question = <N extends CustodyOperation>(
@@ -81,6 +84,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     hasRefusedRows,
     questions: new Questions(),
     engine,
+    clock,
     cloudHsm: await use(cloudHsmService),
     ec2: await use(ec2Service),
     search: await use(cloudTrailService),
@@ -101,6 +105,8 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     getLogProof,
     getRootRecipient,
     putRootRecipient,
+    createRecoveryKey,
+    secureAccount,
     getAccountLaw,
     putAccountLaw,
     getAccountUsage,
@@ -138,6 +144,9 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     GetRootRecipient: 'none',
     // The caller can open the next root access key that the custodians create.
     PutRootRecipient: 'account',
+    // Only a root access key can call these two, and it has every right already.
+    CreateRecoveryKey: 'none',
+    SecureAccount: 'none',
     GetAccountLaw: 'none',
     PutAccountLaw: 'none',
     GetAccountUsage: 'none',
@@ -176,6 +185,8 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
   atLimit: {
     GetVolumeConnection: 'allowed',
     PutRootRecipient: 'overdraft',
+    CreateRecoveryKey: 'overdraft',
+    SecureAccount: 'allowed',
     GiveUpHsm: 'allowed',
     GiveUpHsmMachine: 'allowed',
   },

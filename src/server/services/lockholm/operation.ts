@@ -9,6 +9,7 @@ import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts {
   readonly ledger: Platform['ledger'];
+  readonly clock: Platform['clock'];
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;

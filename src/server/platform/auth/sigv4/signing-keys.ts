@@ -7,6 +7,7 @@
  * therefore rate-limited for scopes that have not had a valid signature.
  */
 
+import { accountTable } from '../accounts.ts';
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -140,11 +141,13 @@ export class SigningKeys {
     return made;
   }
 
-  /** Returns the cached key of a session, or undefined if it is missing or its role or user has changed. */
+  /** Returns the cached key of a session, unless its account, role or user has changed. */
   cachedSession(credential: Credential, token: string): SigningKey | undefined {
     const known = this.#sessions.get(`${credential.text} ${token}`);
-    const source = known?.caller.session?.source ?? '';
-    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known?.userMac;
+    if (known === undefined || this.#rows.peek(accountTable, known.caller.account)?.mac !== known.accountMac)
+      return undefined;
+    const source = known.caller.session?.source ?? '';
+    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known.userMac;
     return isSame ? known : undefined;
   }
 

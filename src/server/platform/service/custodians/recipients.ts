@@ -1,9 +1,16 @@
 /** The age recipients of accounts. On a server with custodians, new root secrets are encrypted to them. */
 
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import type { Rows } from '../../database/rows-contract.ts';
+import { listActions } from './actions.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
 import { validationError } from '../../../../base/errors.ts';
 import { toAccountOfId } from '../../database/charges.ts';
 import { defineTable } from '../../database/table.ts';
+
+/** How long an account can object to a recipient that a quorum has announced. */
+export const NOTICE_DAYS = 7;
 
 export interface RootRecipient {
   readonly recipient?: string;
@@ -36,4 +43,24 @@ export const ageRecipient = { type: 'string', max: 2048, pattern: 'age1[a-z0-9]+
 export async function requireRecipient(text: string): Promise<void> {
   if (!(await isAgeRecipient(text)))
     throw validationError('That is not an age recipient. To print yours: age-keygen -y KEY-FILE');
+}
+
+/**
+ * Returns the account's recipient at `time`, if custodians have approved it. Any access key of the account can
+ * set another one, so after a theft only this one is known to be the owner's.
+ */
+export async function findConfirmedRecipient(
+  rows: Rows,
+  account: AccountId,
+  time: number,
+): Promise<string | undefined> {
+  const { recipient } = recipientAt((await rows.get(recipientTable, account))?.value, time);
+  // An announcement counts only after the time in which the account could object to it.
+  const isConfirmed = (await listActions(rows, account)).some(
+    ({ statement: { operation, input }, time: approved }) =>
+      input.Recipient === recipient &&
+      (operation === 'CreateAccount' ||
+        (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time)),
+  );
+  return isConfirmed ? recipient : undefined;
 }

@@ -21,9 +21,11 @@ export const rotationDue = (from: number, periodInDays: number): number => from 
 /** Returns whether automatic rotation is active. It is suspended while a deletion is pending. */
 export const rotates = (key: KeyRecord): boolean => key.rotation.enabled && !isToBeDeleted(key);
 
+export const hasOnDemandRotationLeft = (key: KeyRecord): boolean => key.onDemandRotations < MAX_ON_DEMAND_ROTATIONS;
+
 /** Throws LimitExceededException if the key has used all its on-demand rotations. */
 export function requireOnDemandRotationLeft(key: KeyRecord): void {
-  if (key.onDemandRotations >= MAX_ON_DEMAND_ROTATIONS)
+  if (!hasOnDemandRotationLeft(key))
     throw limitExceeded(
       'The on-demand rotations limit has been reached for the given keyId. ' +
         `No more on-demand rotations can be performed for this key: ${arnOf(key)}`,

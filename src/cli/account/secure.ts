@@ -1,0 +1,155 @@
+/** Takes an account back after a theft of seal and data. An interrupted run can be repeated. */
+
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import * as kms from '../../base/aws/shapes/kms.ts';
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import { decryptWithIdentities } from '../../base/crypto/age.ts';
+import { messageOf } from '../../base/errors.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { ProfileKey } from '../../server/operator/accounts/aws-files.ts';
+import { ApiClient } from '../api-client.ts';
+import { awsFiles, loadProfile, type Profile } from '../api-profile.ts';
+import { commandLine, withTarget } from '../command-line.ts';
+import { confirm } from '../confirm.ts';
+import { isTenant } from '../custody/connection.ts';
+import { Failure } from '../failure.ts';
+import { callOperator, OperatorFailure } from '../operator-client.ts';
+import type { OptionsOf } from '../options.ts';
+import { print, printJson, printNotice } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { filesWithKey, replaceKey } from '../profile-file.ts';
+import { addTaskOptions, ignoreError } from '../task.ts';
+import { statePath } from '../user-state.ts';
+
+/** The owner must still check the rights, or a key could not be rotated. */
+const EXIT_UNFINISHED = 3;
+
+const defineCommand = (account: Command) =>
+  addTaskOptions(
+    account
+      .command('secure')
+      .description('after a theft of seal and data: replace your access keys, and rotate your KMS keys')
+      .option('--identity <file>', 'your age key (default: that of join --new-key)', parsePath)
+      .option('--keep-rights <code>', 'confirm that the rights which the last run listed are yours')
+      .option('--yes', 'do not ask'),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
+const EFFECTS = [
+  'This deactivates every access key of the account that the thief may have, and ends its sessions.',
+  'Profiles on this machine get new keys. Other applications stop until you give them new ones.',
+];
+
+export function registerSecure(account: Command): void {
+  defineCommand(account).action(async (options) => {
+    await confirm(EFFECTS, 'Secure the account?', options.yes);
+    const { profile, result: first } = await endStolenAccess(options);
+    const api = new ApiClient(profile, options);
+    const withoutKey = await renewProfiles(api, profile, first.Deactivated, options);
+    const failures = await rotateKeys(profile, first.KeysToRotate);
+    const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
+    const last = await api.call(model, 'SecureAccount', { KeepRights });
+    const Deactivated = [...first.Deactivated, ...last.Deactivated];
+    if (!last.IsSecured || failures.length > 0) process.exitCode = EXIT_UNFINISHED;
+    if (options.json) return printJson({ ...last, Deactivated });
+    const rotated = first.KeysToRotate.length - failures.length;
+    const lines = [
+      `Access keys deactivated: ${Deactivated.length}. KMS keys rotated: ${rotated}.`,
+      ...withoutKey.map((name) => `User ${name} needs a new access key: aws iam create-access-key --user-name ${name}`),
+      ...failures,
+      ...(last.IsSecured
+        ? [`The account is secured. For the data that remains to be moved: ${commandLine(options, 'custody', 'report')}`]
+        : reviewLines(last, options)),
+    ];
+    print(lines.map(printable).join('\n'));
+  });
+}
+
+const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
+  'The account is not secured yet. The thief may have added these. Remove each that is not your doing:',
+  ...Rights.flatMap(({ Name, Why, Steps }) => [
+    `  - ${Name}: ${Why}`,
+    ...Steps.map((step) => `      ${withTarget(step, options)}`),
+  ]),
+  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest)}`,
+];
+
+const credentialsFiles = ({ data }: Options) => [awsFiles(process.env)[1], join(data, 'credentials')];
+
+/** The new key is saved before the old ones end, so that a crash cannot lock the owner out. */
+async function endStolenAccess(options: Options) {
+  const old = await loadProfile(options);
+  const api = new ApiClient(old, options);
+  const result = await api.call(model, 'SecureAccount', {}).catch(ignoreError('StolenCredentialException'));
+  if (result !== undefined) return { profile: old, result };
+  const files = await filesWithKey(credentialsFiles(options), api.accessKeyId);
+  if (files.length === 0)
+    throw new Failure('The access key is in no credentials file, where a new one could replace it. Use --profile.');
+  const credentials = (await askOperator(api, options)) ?? (await fetchRecoveryKey(api, options));
+  await replaceKey(files, api.accessKeyId, credentials);
+  printNotice(`The new root access key ${credentials.accessKeyId} is in ${files.join(' and ')}.`);
+  const profile = { ...old, credentials };
+  return { profile, result: await new ApiClient(profile, options).call(model, 'SecureAccount', {}) };
+}
+
+/** The thief lacks the operator's socket. With custodians, one operator cannot use it for this. */
+async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
+  if (isTenant(options)) return undefined;
+  const { Account: AccountId } = await api.call(model, 'GetCheckpoint', {});
+  const created = await callOperator(options.data, 'CreateAccessKey', { AccountId }).catch((error: unknown) => {
+    if (!(error instanceof OperatorFailure && error.code === 'ApprovalRequiredException')) throw error;
+  });
+  const key = created?.AccessKey;
+  return key && { accessKeyId: key.AccessKeyId, secretAccessKey: key.SecretAccessKey };
+}
+
+async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<ProfileKey> {
+  const { identity = statePath('account-key.txt') } = options;
+  const { AccessKeyId, EncryptedSecret } = await api.call(model, 'CreateRecoveryKey', {});
+  const secret = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', EncryptedSecret);
+  if (secret === undefined)
+    throw new Failure(`${identity} has no key for the account’s recipient. Name your age key with --identity.`);
+  return { accessKeyId: AccessKeyId, secretAccessKey: secret };
+}
+
+/** Gives new keys to the profiles on this machine, and returns the users that have none there. */
+async function renewProfiles(
+  api: ApiClient,
+  { credentials }: Profile,
+  deactivated: readonly model.DeactivatedKey[],
+  options: Options,
+): Promise<readonly string[]> {
+  const others = new Set<string>();
+  for (const { AccessKeyId, UserName } of deactivated) {
+    const files = await filesWithKey(credentialsFiles(options), AccessKeyId);
+    if (UserName === undefined) await replaceKey(files, AccessKeyId, credentials);
+    else if (files.length === 0) others.add(UserName);
+    else await replaceKey(files, AccessKeyId, await renewUserKey(api, UserName, AccessKeyId));
+  }
+  return [...others];
+}
+
+/** A user can have only two keys, and the thief may have added the second. */
+async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
+  await api.iam('DeleteAccessKey', { UserName, AccessKeyId });
+  const key = (await api.iam('CreateAccessKey', { UserName }))?.one('AccessKey');
+  return {
+    accessKeyId: key?.one('AccessKeyId')?.text ?? '',
+    secretAccessKey: key?.one('SecretAccessKey')?.text ?? '',
+  };
+}
+
+/** Returns a sentence for each key that refuses, as one may whose policy the thief has changed. */
+async function rotateKeys(profile: Profile, arns: readonly string[]): Promise<readonly string[]> {
+  const failures: string[] = [];
+  for (const KeyId of arns) {
+    const api = new ApiClient({ ...profile, region: KeyId.split(':')[3] ?? profile.region });
+    await api
+      .call(kms, 'RotateKeyOnDemand', { KeyId })
+      .catch((error: unknown) => failures.push(`${KeyId} was not rotated: ${messageOf(error)}`));
+  }
+  return failures;
+}

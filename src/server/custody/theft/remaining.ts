@@ -1,0 +1,209 @@
+/**
+ * Lists everything through which the thief of a reported copy can read new data, each with its remedy. The list
+ * comes from the present rows, so an item leaves it when it is done, and returns if it is undone.
+ *
+ * The order matters. A thief who can still call the APIs would read the new keys' data too, and a bucket can
+ * move to new material only after its key has some.
+ */
+
+import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../base/ids.ts';
+import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { shellCommand as sh } from '../../../base/text/printable.ts';
+import { bucketName } from '../../../custody/names.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { type Disk, listDisks } from '../../services/ec2/index.ts';
+import {
+  arnOf,
+  holdsCredential,
+  type KeyRecord,
+  keyStoreTable,
+  keyTable,
+  regionsOf,
+} from '../../services/kms/index.ts';
+import { canRotateAway, findOutsideRights } from '../../services/lockholm/index.ts';
+import { listProxies, proxyArn } from '../../services/xks/index.ts';
+import { bucketKeysOf } from '../collect/bucket-keys.ts';
+import type { Disks } from '../collect/disks.ts';
+import { type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
+import { contentsOf } from '../collect/objects.ts';
+import type { Stolen } from './stolen.ts';
+
+export interface Scope {
+  readonly rows: Rows;
+  readonly disks: Disks;
+  readonly stolen: Stolen;
+  readonly account: AccountId;
+  /** If it is set, only these keys, buckets, volumes and clusters are examined. */
+  readonly only?: readonly string[];
+}
+
+export const SECURE_ACCOUNT = 'lockholm account secure';
+
+const finders = [accessKeys, rights, proxyCredentials, keyStores, kmsKeys, buckets, volumes, clusters];
+
+export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]> {
+  const items: TheftItem[] = [];
+  for (const find of finders) for await (const item of find(scope)) items.push(item);
+  return items;
+}
+
+const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
+
+async function* accessKeys({ stolen, account }: Scope): AsyncGenerator<TheftItem> {
+  const Steps = [SECURE_ACCOUNT];
+  if (!stolen.isSecured(account))
+    yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
+  for (const { id, value } of stolen.accessKeys) {
+    if (value.account !== account) continue;
+    const how = value.created < stolen.before ? 'The thief has' : 'The thief may have added';
+    yield { Kind: 'access-key', Name: id, Why: `${how} this key of ${value.principal}.`, Steps };
+  }
+}
+
+async function* rights({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
+  if (stolen.isSecured(account)) return;
+  for (const { Name, Why, Steps } of await findOutsideRights(rows, account))
+    yield { Kind: 'right', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
+}
+
+async function* proxyCredentials({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
+  for (const proxy of await listProxies(rows)) {
+    if (proxy.account !== account) continue;
+    const { name, region } = proxy;
+    for (const { accessKeyId, created } of proxy.credentials)
+      if (created < stolen.accessEnded(account))
+        yield {
+          Kind: 'access-key',
+          Name: accessKeyId,
+          Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
+          Steps: [
+            sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`,
+            sh`lockholm xks rotate ${name} --region ${region}`,
+          ],
+        };
+  }
+}
+
+async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
+  for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`))
+    if (holdsCredential(store) && store.credential.since < stolen.before)
+      yield {
+        Kind: 'key-store',
+        Name: store.id,
+        Why: 'The thief has the password with which the server logs in to its HSMs.',
+        Steps: ['disconnect', 'connect'].map(
+          (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
+        ),
+      };
+}
+
+/** A key that is not enabled protects nothing new. It returns to the list if it is enabled again. */
+async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, stolen, account } = scope;
+  for await (const { value: key } of scanAll(rows, keyTable, `${account}/`)) {
+    await yieldIfDue();
+    const Name = arnOf(key);
+    if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
+    if (!hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key))) continue;
+    yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+  }
+}
+
+/** The row of a key in HSMs lists no material, and such a key has only one. */
+function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): boolean {
+  const current = key?.record?.materials.find(({ state }) => state === 'CURRENT') ?? key?.materials.at(-1);
+  return current !== undefined && stolen.hasMaterialOf(key, current.id);
+}
+
+function keyRemedy({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why' | 'Steps'> {
+  if (key.manager === 'AWS')
+    return { Why: 'The server has not renewed it yet.', Steps: ['lockholm status --check'] };
+  const { primary } = regionsOf(key);
+  if (canRotateAway(theft, key))
+    return {
+      Why: 'The thief has its current material.',
+      Steps: [sh`lockholm key rotate ${key.id} --region ${primary}`],
+    };
+  return {
+    Why: 'The thief may have its material, and a rotation cannot replace that.',
+    Steps: [
+      'Create a new key, and move its data and its users there. Withdraw any public key of this one.',
+      sh`lockholm key disable ${key.id} --region ${key.region}`,
+    ],
+  };
+}
+
+async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, stolen, account } = scope;
+  for (const { bucket } of await bucketKeysOf(rows, account)) {
+    const Name = bucketName(bucket.id);
+    if (!isAsked(scope, Name)) continue;
+    const keys: KeyHistory[] = [];
+    for (const { key: name, material } of (await contentsOf(rows, bucket.id))?.under ?? []) {
+      const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
+      if (key !== undefined && stolen.hasMaterialOf(key, material)) keys.push(key);
+    }
+    if (keys.length === 0) continue;
+    const flags = keys.some((key) => needsOtherKey(stolen, key)) ? ['--key', 'NEW_KEY'] : [];
+    yield {
+      Kind: 'bucket',
+      Name,
+      Why: 'It has objects or unfinished uploads under stolen material.',
+      Steps: [sh`lockholm key rekey ${[Name, ...flags]} --region ${bucket.value.region}`],
+    };
+  }
+}
+
+const needsOtherKey = (stolen: Stolen, key: KeyHistory): boolean =>
+  key.record?.manager === 'CUSTOMER' &&
+  hasStolenCurrentMaterial(stolen, key) &&
+  !canRotateAway(stolen.theft, key.record);
+
+async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, disks, stolen, account } = scope;
+  for (const disk of await listDisks(rows, `${account}/`)) {
+    await yieldIfDue();
+    if (!isAsked(scope, disk.arn) || !(await stolen.hasDisk(rows, disks, disk))) continue;
+    const Why = disk.dataKey
+      ? 'The thief may have its data key, which a copy under the same KMS key keeps.'
+      : 'It is not encrypted.';
+    yield { Kind: disk.kind, Name: disk.id, Why, Steps: copyThroughSnapshot(disk) };
+  }
+}
+
+/** Only a copy under another KMS key gets a new data key: see `createContent` in services/ec2/new-image.ts. */
+function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk): readonly string[] {
+  const ec2 = (command: string, ...flags: readonly string[]) =>
+    sh`aws ec2 ${command} --region ${region} ${flags}`;
+  const underNewKey = ['--encrypted', '--kms-key-id', 'NEW_KEY'];
+  if (kind === 'snapshot')
+    return [
+      ec2('copy-snapshot', '--source-region', region, '--source-snapshot-id', id, ...underNewKey),
+      'Wait until the copy is complete.',
+      ec2('delete-snapshot', '--snapshot-id', id),
+    ];
+  return [
+    ...(attachment ? ['Unmount it.', ec2('detach-volume', '--volume-id', id)] : []),
+    ec2('create-snapshot', '--volume-id', id),
+    ec2('create-volume', '--availability-zone', zone, '--snapshot-id', 'SNAPSHOT', ...underNewKey),
+    'Wait until the new volume is available, and use it instead.',
+    ec2('delete-snapshot', '--snapshot-id', 'SNAPSHOT'),
+    ec2('delete-volume', '--volume-id', id),
+  ];
+}
+
+async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
+  for (const { id, account, region, state } of scope.stolen.clusters)
+    if (account === scope.account && state !== 'DELETED' && isAsked(scope, id))
+      yield {
+        Kind: 'hsm-cluster',
+        Name: id,
+        Why: 'The stolen seal opens its files, with the keys that are created later.',
+        Steps: [
+          'Create a new cluster, not from a backup. Move the data to new keys there, and delete the HSMs of this one.',
+          sh`aws cloudhsmv2 delete-cluster --region ${region} --cluster-id ${id}`,
+        ],
+      };
+}

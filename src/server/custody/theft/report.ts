@@ -1,0 +1,100 @@
+/** The parts of a report and of an answer that concern a reported theft. */
+
+import type { Answer } from '../ask/ask.ts';
+import { isYes } from '../../../custody/levels.ts';
+import type { Standing } from '../rate/ladder.ts';
+import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
+import { getAuthorityCertificate } from '../../platform/auth/stored-authority-row.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Disks } from '../collect/disks.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { TheftReport } from '../model/report.ts';
+import { findRemaining, SECURE_ACCOUNT } from './remaining.ts';
+import type { Stolen } from './stolen.ts';
+
+export interface TheftParts {
+  readonly rows: Rows;
+  readonly disks: Disks;
+  readonly stolen: Stolen;
+}
+
+const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
+  account,
+  kind: Kind,
+  name: Name,
+  why: Why,
+  steps: Steps,
+});
+
+export async function theftReport(parts: TheftParts): Promise<TheftReport> {
+  const { theft, accounts } = parts.stolen;
+  const remaining = (await findOnServer(parts)).map((item) => lowerItem('', item));
+  for (const { id: account } of accounts)
+    for (const item of await findRemaining({ ...parts, account })) remaining.push(lowerItem(account, item));
+  const until = theft.rotated === undefined ? 'the rotation of the seal' : toIsoTime(theft.rotated);
+  return {
+    reported: toIsoTime(theft.reported),
+    forEver:
+      `Everything that the server stored before ${until} stays exposed for ever, and so does what the thief has read since. ` +
+      'It can also sign as the server’s log, and test guesses of imported key material.',
+    remaining,
+  };
+}
+
+/** Returns what only the operator can do. Tenants see it too, because their data depends on it. */
+async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<readonly TheftItem[]> {
+  const items: TheftItem[] = [];
+  const add = (Name: string, Why: string, ...Steps: readonly string[]) =>
+    items.push({ Kind: 'server', Name, Why, Steps });
+  if (theft.rotated === undefined)
+    add('seal', 'The stolen seal is still in use, so the thief can open every new secret.', 'lockholm seal show');
+  else if (theft.authority !== undefined && theft.authority === (await getAuthorityCertificate(rows)))
+    add(
+      'certificate authority',
+      'The thief has the key of the authority of --tls auto, and can pose as the server.',
+      'Stop the server, remove the folder tls from the data folder, and start it with --tls auto. Give every client the new CA.',
+    );
+  return items;
+}
+
+/** Returns a warning for every answer, for as long as the thief can call the APIs. */
+export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
+  if (stolen === undefined || !stolen.accounts.some(({ id }) => stolen.canActIn(id))) return [];
+  return [
+    `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
+  ];
+}
+
+/**
+ * Replaces the next step of an answer with the subject's part of the list, if the past thief is the reason for
+ * that answer. It then promises no better level, because the stolen copy lasts.
+ */
+export async function withTheftAdvice(
+  answer: Answer,
+  parts: TheftParts | undefined,
+  found: FoundSubject,
+  { actor, level, judged }: Standing,
+): Promise<Answer> {
+  const hasSecret = judged.world.each('keeper').some(({ party }) => party === PAST_THIEF);
+  const isReason = actor.id === PAST_THIEF || (actor.parties.includes(PAST_THIEF) && answer.after === undefined);
+  if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return answer;
+  const { after: _, ...rest } = answer;
+  return { ...rest, ...(await stepsFor(parts, found)) };
+}
+
+async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<Answer, 'next' | 'steps'>> {
+  const { name, account, keys, bucketKeys = [] } = found;
+  const only = [
+    name,
+    ...keys.map(({ nameInFacts }) => nameInFacts),
+    ...bucketKeys.map(({ bucket }) => bucketName(bucket.id)),
+  ];
+  const items = [...(await findOnServer(parts)), ...(await findRemaining({ ...parts, account, only }))];
+  // Securing the account shows the rights, and asks which of them to keep.
+  const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
+  const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
+  const next = steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
+  return { next: `${next} What was stolen stays exposed for ever.`, steps };
+}

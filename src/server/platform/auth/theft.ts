@@ -1,0 +1,88 @@
+/**
+ * The record that the seal and the data were stolen: docs/internals/decisions/theft.md.
+ *
+ * Nobody knows for sure when a copy was taken, so the thief counts as having every secret from before the
+ * rotation that follows the report. Those include all access keys, with which it can go on adding credentials
+ * and rights. So each account has a second, later time: the one at which its owner has secured it.
+ */
+
+import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
+import { scanAll } from '../database/scan-all.ts';
+import { settingTable } from '../database/table.ts';
+import { type AccessKey, accessKeyTable } from './access-keys.ts';
+import type { Account } from './accounts.ts';
+
+/** Times are milliseconds since the epoch. */
+export interface Theft {
+  readonly reported: number;
+  /** When the stolen seal went out of use. It is absent until then. */
+  readonly rotated?: number;
+  /** The HSM families of that time. The stolen seal opens each of them in unattended mode. */
+  readonly families?: readonly string[];
+  /** Those that have been unattended, so that the thief has their storage key whatever their mode is now. */
+  readonly openedFamilies?: readonly string[];
+  /** The certificate of the local certificate authority of that time, in PEM. */
+  readonly authority?: string;
+}
+
+const theftTable = settingTable.as<Theft>();
+const ROW_ID = 'theft';
+
+/** Returns the latest theft. It covers every earlier one. */
+export const getTheft = async (rows: Rows): Promise<Theft | undefined> =>
+  (await rows.get(theftTable, ROW_ID))?.value;
+
+export async function reportTheft(rows: Rows, reported: number): Promise<RowsChange> {
+  const stored = await rows.get(theftTable, ROW_ID);
+  const { rotated: _, ...earlier } = stored?.value ?? { rotated: undefined };
+  return theftTable.upsert(ROW_ID, stored, { ...earlier, reported });
+}
+
+/**
+ * Completes the record of a theft that awaits its rotation. Call it while nothing is served, and while the
+ * stolen seal is still in force: after a crash it then runs again.
+ */
+export async function recordStolenSealEnded(
+  rows: Rows,
+  describe: () => Promise<Omit<Theft, 'reported'>>,
+): Promise<void> {
+  const stored = await rows.get(theftTable, ROW_ID);
+  if (stored === undefined || stored.value.rotated !== undefined) return;
+  const now = await describe();
+  const openedFamilies = [...new Set([stored.value, now].flatMap((each) => each.openedFamilies ?? []))];
+  await rows.commit(theftTable.update(stored, { ...stored.value, ...now, openedFamilies }));
+}
+
+/** Returns the time before which every stored secret is stolen. It is infinite until the rotation. */
+export const stolenBefore = ({ rotated = Infinity }: Theft): number => rotated;
+
+/** Returns the time until which the thief can act in the account. It is infinite until that is secured. */
+export function accessEnded(theft: Theft, { created, secured = 0 }: Account): number {
+  const rotated = stolenBefore(theft);
+  if (created >= rotated) return rotated;
+  return secured >= rotated ? secured : Infinity;
+}
+
+/**
+ * Whether this is a root access key that the thief has never seen: one that the operator or
+ * `CreateRecoveryKey` has issued since the rotation. Only such keys name themselves as their origin.
+ */
+export const isRecoveryKey = (theft: Theft, { id, value }: Stored<AccessKey>): boolean =>
+  value.type === 'Root' && value.operatorCredential === id && value.created >= stolenBefore(theft);
+
+/** Returns the active access keys of the accounts that are stolen, or that the thief may have created. */
+export async function findStolenAccessKeys(
+  rows: Rows,
+  theft: Theft,
+  accounts: readonly Account[],
+): Promise<readonly Stored<AccessKey>[]> {
+  const ends = new Map(accounts.map((account) => [account.id, accessEnded(theft, account)]));
+  const suspects: Stored<AccessKey>[] = [];
+  const recoveryKeys = new Set<string | undefined>();
+  for await (const key of scanAll(rows, accessKeyTable, '')) {
+    if (isRecoveryKey(theft, key)) recoveryKeys.add(key.id);
+    if (key.value.status === 'Active' && key.value.created < (ends.get(key.value.account) ?? 0))
+      suspects.push(key);
+  }
+  return suspects.filter(({ value }) => !recoveryKeys.has(value.operatorCredential));
+}

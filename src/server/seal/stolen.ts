@@ -1,0 +1,31 @@
+/** Notes what a stolen seal opens besides rows, before the rotation ends it. */
+
+import { getAuthorityCertificate } from '../platform/auth/stored-authority-row.ts';
+import { recordStolenSealEnded } from '../platform/auth/theft.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { clusterTable, hsmBackupTable } from '../services/cloudhsm/index.ts';
+import { hsmFamilies } from './rotation.ts';
+
+/** Does nothing unless a theft was reported. `rotated` is the present time, in ms since the epoch. */
+export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
+  recordStolenSealEnded(rows, async () => {
+    const authority = await getAuthorityCertificate(rows);
+    return {
+      rotated,
+      families: await hsmFamilies(rows),
+      openedFamilies: await findUnattendedFamilies(rows),
+      ...(authority !== undefined && { authority }),
+    };
+  });
+
+/** HSMs on another machine are under that machine's seal. */
+async function findUnattendedFamilies(rows: Rows): Promise<readonly string[]> {
+  const all = [
+    ...(await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value)),
+    ...(await Array.fromAsync(scanAll(rows, hsmBackupTable, ''), ({ value }) => value)),
+  ];
+  return all.flatMap(({ family, start, elsewhere }) =>
+    start === 'unattended' && elsewhere === undefined ? family : [],
+  );
+}

@@ -1,0 +1,192 @@
+/**
+ * Lists everything in an account that lets others in, or sends its data to others' keys. A thief with a stolen
+ * access key may have added any of it, and would keep it when all access keys are replaced.
+ *
+ * The list comes from the present rows and not from the log, because the time of a theft is rarely known, and
+ * entries expire. Rights among the account's own users and roles are left out: they need an access key.
+ */
+
+import { hash } from 'node:crypto';
+import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
+import { type AccountId, accountInArn, keyArn } from '../../../../base/ids.ts';
+import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import { entityArn, idPrefixes, type Role, userOrRoleTable } from '../../../platform/auth/directory/entity.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import type { Table } from '../../../platform/database/table.ts';
+import { findConfirmedRecipient, recipientTable } from '../../../platform/service/custodians/recipients.ts';
+import { tenantMachineTable } from '../../cloudhsm/index.ts';
+import { defaultsTable, snapshotTable } from '../../ec2/index.ts';
+import { arnOf, externalStoreTable, grantTable, keyStoreTable, keyTable } from '../../kms/index.ts';
+import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
+
+export interface OutsideRight extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
+  /** Everything that decides what it allows, so that a confirmation does not cover a later change. */
+  readonly content: unknown;
+}
+
+interface Scope {
+  readonly rows: Rows;
+  readonly account: AccountId;
+}
+
+interface Statement {
+  readonly Sid?: string;
+  readonly Effect: string;
+  readonly Principal?: '*' | Readonly<Record<string, string | readonly string[]>>;
+}
+
+const finders = [ofRoles, ofKeys, ofBuckets, ofVolumes, ofKeyStores];
+
+export async function findOutsideRights(rows: Rows, account: AccountId): Promise<readonly OutsideRight[]> {
+  const found: OutsideRight[] = [];
+  for (const find of finders) for await (const right of find({ rows, account })) found.push(right);
+  return found;
+}
+
+/** Returns a code for exactly these rights. It has 128 bits, because a thief chooses part of the input. */
+export const digestOfRights = (rights: readonly OutsideRight[]): string =>
+  hash('sha256', JSON.stringify(rights), 'hex').slice(0, 32);
+
+/** Returns the recipient as a right, unless custodians have approved it. */
+export async function findUnconfirmedRecipient(
+  rows: Rows,
+  account: AccountId,
+  now: number,
+): Promise<readonly OutsideRight[]> {
+  const { recipient } = (await rows.get(recipientTable, account))?.value ?? {};
+  if (recipient === undefined || (await findConfirmedRecipient(rows, account, now)) !== undefined) return [];
+  const Why = 'New root access keys are encrypted to this age recipient.';
+  return [{ Name: recipient, Why, Steps: ['lockholm account recipient YOUR_RECIPIENT'], content: null }];
+}
+
+/** Yields the values of the account's rows, in a table whose ids begin with the account. */
+async function* rowsOf<T>({ rows, account }: Scope, table: Table<T>): AsyncGenerator<T> {
+  for await (const { value } of scanAll(rows, table, `${account}/`)) {
+    await yieldIfDue();
+    yield value;
+  }
+}
+
+/** `principal` is an account, an ARN, or a unique id with or without a session. */
+async function isOwn({ rows, account }: Scope, principal: string): Promise<boolean> {
+  if (principal.startsWith('arn:')) return accountInArn(principal) === account;
+  const [id = ''] = principal.split(':');
+  if (!/^A(?:IDA|ROA)[A-Z0-9]+$/.test(id)) return id === account;
+  return (await rows.get(userOrRoleTable, id))?.value.account === account;
+}
+
+/** A statement with `NotPrincipal` has no `Principal`, and admits everybody else. */
+async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement): Promise<readonly string[]> {
+  if (Effect === 'Deny') return [];
+  if (Principal === '*') return ['*'];
+  const { AWS = [], Service: _, ...others } = Principal;
+  const outsiders = Object.values(others).flat();
+  for (const name of [AWS].flat()) if (!(await isOwn(scope, name))) outsiders.push(name);
+  return outsiders;
+}
+
+async function* ofPolicy(scope: Scope, arn: string, document: string): AsyncGenerator<OutsideRight> {
+  const statements: readonly Statement[] = [JSON.parse(document).Statement].flat();
+  const outsiders = await Array.fromAsync(statements, (each) => outsidersIn(scope, each));
+  const ids = statements.flatMap(({ Sid }, index) => (outsiders[index]?.length ? Sid || String(index) : []));
+  if (ids.length === 0) return;
+  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  yield {
+    Name: arn,
+    Why: `Its policy admits ${[...new Set(outsiders.flat())].join(', ')}.`,
+    Steps: [sh`lockholm policy remove-statement ${arn} ${names}`],
+    content: document,
+  };
+}
+
+async function* ofRoles(scope: Scope): AsyncGenerator<OutsideRight> {
+  for await (const { value } of scanAll(scope.rows, userOrRoleTable.as<Role>(), idPrefixes.role))
+    if (value.account === scope.account) yield* ofPolicy(scope, entityArn('role', value), value.trust);
+}
+
+async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
+  for await (const key of rowsOf(scope, keyTable))
+    if (key.manager === 'CUSTOMER') yield* ofPolicy(scope, arnOf(key), key.policy);
+  for await (const grant of rowsOf(scope, grantTable)) {
+    const { id, region, keyId, grantee } = grant;
+    if (grantee.endsWith('.amazonaws.com') && grant.issuer === scope.account) continue;
+    if (await isOwn(scope, grantee)) continue;
+    const arn = keyArn(grant, keyId);
+    yield {
+      Name: arn,
+      Why: `It has a grant for ${grantee}, from account ${grant.issuer}.`,
+      Steps: [sh`aws kms revoke-grant --region ${region} --key-id ${arn} --grant-id ${id}`],
+      content: null,
+    };
+  }
+}
+
+const isForeign = ({ account }: Scope, key: string | undefined): key is string =>
+  key?.startsWith('arn:') === true && accountInArn(key) !== account;
+
+async function* ofBuckets(scope: Scope): AsyncGenerator<OutsideRight> {
+  const { rows, account } = scope;
+  for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`)) {
+    const name = id.slice(account.length + 1);
+    const { policy, encryption } = (await getBucket(rows, name))?.value ?? {};
+    if (policy !== undefined) yield* ofPolicy(scope, bucketArn(name), policy);
+    const key = encryption?.algorithm === 'AES256' ? undefined : encryption?.key;
+    if (isForeign(scope, key))
+      yield {
+        Name: bucketArn(name),
+        Why: `Its default key is another account’s: ${key}.`,
+        Steps: [sh`lockholm key rekey ${`s3://${name}`} --key NEW_KEY`],
+        content: null,
+      };
+  }
+}
+
+async function* ofVolumes(scope: Scope): AsyncGenerator<OutsideRight> {
+  for await (const { id, region, sharedWith } of rowsOf(scope, snapshotTable))
+    if (sharedWith.length > 0)
+      yield {
+        Name: id,
+        Why: `It is shared with account ${sharedWith.join(', ')}.`,
+        Steps: [
+          sh`aws ec2 reset-snapshot-attribute --region ${region} --snapshot-id ${id} --attribute createVolumePermission`,
+        ],
+        content: null,
+      };
+  for await (const { id, value } of scanAll(scope.rows, defaultsTable, `${scope.account}/`)) {
+    const [, region = ''] = id.split('/');
+    if (isForeign(scope, value.keyArn))
+      yield {
+        Name: value.keyArn,
+        Why: `This key of another account is the default for volumes in ${region}.`,
+        Steps: [sh`aws ec2 reset-ebs-default-kms-key-id --region ${region}`],
+        content: null,
+      };
+  }
+}
+
+async function* ofKeyStores(scope: Scope): AsyncGenerator<OutsideRight> {
+  for await (const { id, name, region, clusterId } of rowsOf(scope, keyStoreTable))
+    yield {
+      Name: id,
+      Why: `The key store ${name} keeps its keys in ${clusterId}.`,
+      Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
+      content: null,
+    };
+  for await (const { id, name, region, endpoint, path } of rowsOf(scope, externalStoreTable))
+    yield {
+      Name: id,
+      Why: `The key store ${name} sends its calls to ${endpoint}${path}. If it is yours, replace its credential at that proxy, because the thief has it.`,
+      Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
+      content: null,
+    };
+  for await (const { id, host, port, givenUp } of rowsOf(scope, tenantMachineTable))
+    if (givenUp === undefined)
+      yield {
+        Name: id,
+        Why: `New HSMs may run on ${host}:${port}. If that machine is yours, let only this server connect to it, because the thief has its connection key.`,
+        Steps: [sh`lockholm hsm machine remove ${id}`],
+        content: null,
+      };
+}

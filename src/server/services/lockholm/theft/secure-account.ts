@@ -1,0 +1,129 @@
+/**
+ * Takes an account back from the thief of a copy: docs/internals/decisions/theft.md.
+ *
+ * The thief has every access key that the owner has, so a signature cannot tell them apart, and whatever a
+ * call returns the thief can ask for too. Hence two operations. `CreateRecoveryKey` encrypts a new root access
+ * key to a recipient that the thief can neither open nor choose. `SecureAccount` accepts only such a key.
+ */
+
+import { encryptToRecipient } from '../../../../base/crypto/age.ts';
+import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
+import { type AccountId, assertDefined } from '../../../../base/ids.ts';
+import { type AccessKey, accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
+import { userTable } from '../../../platform/auth/directory/entity.ts';
+import {
+  accessEnded,
+  findStolenAccessKeys,
+  getTheft,
+  isRecoveryKey,
+  type Theft,
+} from '../../../platform/auth/theft.ts';
+import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { findConfirmedRecipient } from '../../../platform/service/custodians/recipients.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
+import { operation } from '../operation.ts';
+import { digestOfRights, findOutsideRights, findUnconfirmedRecipient } from './outside-rights.ts';
+import { canRotateAway } from './stolen-keys.ts';
+
+/** Rejects unless the stolen seal is out of use, and a root access key has signed the call. */
+async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
+  const theft = await getTheft(rows);
+  if (theft === undefined) throw validationError('The operator has reported no theft.');
+  if (theft.rotated === undefined)
+    throw validationError('The stolen seal is still in use. Wait until the operator has rotated it.');
+  const isRoot = caller.type === 'Root' && caller.session === undefined && caller.consoleKey === undefined;
+  const key = isRoot && caller.accessKeyId && (await rows.get(accessKeyTable, caller.accessKeyId));
+  if (!key) throw accessDenied('This needs a root access key. Use the profile whose name ends in -root.');
+  const stored = assertDefined(await rows.get(accountTable, account), 'account');
+  return { theft, key, stored, isSecured: Number.isFinite(accessEnded(theft, stored.value)) };
+}
+
+export const createRecoveryKey = operation('CreateRecoveryKey', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: [],
+  async run(_input, call, _, { rows, engine, clock }) {
+    const { account } = call;
+    const { stored, isSecured } = await loadTheft(call, rows);
+    if (isSecured) throw validationError('The account is secured already.');
+    const recipient = await findConfirmedRecipient(rows, account, call.time);
+    if (recipient === undefined)
+      throw validationError(
+        'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
+          'If you had one, set it again with lockholm account recipient. Otherwise ask the operator to run ' +
+          `"lockholm account create-access-key ${account}", and repeat this command with the new key.`,
+      );
+    const { accessKeyId, secret, change } = await newRootAccessKey(engine, clock, account, 'recovery');
+    const EncryptedSecret = await encryptToRecipient(recipient, secret);
+    call.record.responseElements = { accessKeyId, recipient };
+    await call.commit(joinChanges(change, accountTable.expect(stored)));
+    return { AccessKeyId: accessKeyId, EncryptedSecret };
+  },
+});
+
+/**
+ * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
+ * Calls that were under way may still add something. So the account counts as secured only after a further
+ * call, which finds no stolen key, and the same rights that its owner has read.
+ */
+export const secureAccount = operation('SecureAccount', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['KeepRights'],
+  async run({ KeepRights }, call, _, { rows, clock }) {
+    const { account } = call;
+    const { theft, key, stored, isSecured: wasSecured } = await loadTheft(call, rows);
+    const stolenKeys = await findStolenAccessKeys(rows, theft, [stored.value]);
+    if (wasSecured ? stolenKeys.some(({ id }) => id === key.id) : !isRecoveryKey(theft, key))
+      throw new ServiceError('StolenCredentialException', 'The thief may have this access key too.');
+    const rights = wasSecured
+      ? []
+      : [
+          ...(await findOutsideRights(rows, account)),
+          ...(await findUnconfirmedRecipient(rows, account, call.time)),
+        ];
+    const RightsDigest = digestOfRights(rights);
+    const isConfirmed = !wasSecured && stolenKeys.length === 0 && KeepRights === RightsDigest;
+    const output = {
+      IsSecured: wasSecured || isConfirmed,
+      Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
+      Rights: rights.map(({ Name, Why, Steps }) => ({ Kind: 'right' as const, Name, Why, Steps })),
+      RightsDigest,
+      KeysToRotate: await findKeysToRotate(rows, theft, account),
+    };
+    const now = clock.now();
+    call.record.responseElements = { isSecured: output.IsSecured, deactivated: stolenKeys.length };
+    if (wasSecured && stolenKeys.length === 0) return output;
+    await call.commit(
+      joinChanges(
+        accountTable.update(stored, {
+          ...stored.value,
+          sessionsSince: now,
+          ...(isConfirmed && { secured: now }),
+        }),
+        stolenKeys.map((each) => accessKeyTable.update(each, { ...each.value, status: 'Inactive' })),
+      ),
+    );
+    return output;
+  },
+});
+
+async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>) {
+  const user = value.user === undefined ? undefined : await rows.get(userTable, value.user);
+  return { AccessKeyId: id, ...(user && { UserName: user.value.name }) };
+}
+
+async function findKeysToRotate(rows: Rows, theft: Theft, account: AccountId): Promise<readonly string[]> {
+  const arns: string[] = [];
+  for await (const { value: key } of scanAll(rows, keyTable, `${account}/`))
+    if (key.state === 'Enabled' && regionsOf(key).primary === key.region && canRotateAway(theft, key))
+      arns.push(arnOf(key));
+  return arns;
+}

@@ -1,0 +1,12 @@
+/** Finds the KMS keys that still encrypt or sign with stolen material. */
+
+import { stolenBefore, type Theft } from '../../../platform/auth/theft.ts';
+import { hasOnDemandRotationLeft, type KeyRecord } from '../../kms/index.ts';
+
+/** Whether `RotateKeyOnDemand` would replace the key's stolen material. */
+export const canRotateAway = (theft: Theft, key: KeyRecord): boolean =>
+  key.manager === 'CUSTOMER' &&
+  key.origin === 'AWS_KMS' &&
+  key.keySpec === 'SYMMETRIC_DEFAULT' &&
+  hasOnDemandRotationLeft(key) &&
+  key.materials.some(({ state, created }) => state === 'CURRENT' && created < stolenBefore(theft));
