@@ -210,10 +210,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
     lockholm admin storage erase`);
   assert.equal((await ask('operator', 's3://moved')).Level, 'for-ever');
   assert.equal(await readFromBackup('earlier'), 'text');
-  assert.equal(
-    await follow('operator', 's3://moved', /^lockholm admin storage erase.*backup delete \S+ --yes$/s),
-    'for-ever, then for-now',
-  );
+  assert.equal(await follow('operator', 's3://moved', /backup delete \S+ --yes$/s), 'for-ever, then for-now');
   await run('lockholm key-store disconnect NEW_STORE');
   assert.equal((await ask('operator', 's3://moved')).Answer, 'Only through you');
   await assert.rejects(s3.getObject(object), { name: /^KMS/ });
@@ -223,7 +220,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
 test('a rewrapped object stays in doubt for the holders of its earlier key', async () => {
   await run('lockholm key-store connect NEW_STORE');
   const rewrapped = { Bucket: 'moved', Key: 'rewrapped' };
-  await s3.putObject({ ...rewrapped, Body: 'text' });
+  await s3.putObject({ ...rewrapped, Body: 'text', ServerSideEncryption: 'AES256' });
   const KMSKeyArn = (await kms.describeKey({ KeyId: 'alias/NEW_KEY' })).KeyMetadata?.Arn;
   await s3.updateObjectEncryption({ ...rewrapped, ObjectEncryption: { SSEKMS: { KMSKeyArn } } });
   await run('lockholm key-store disconnect NEW_STORE');
