@@ -1,4 +1,3 @@
-import { registerSecure } from './account/secure.ts';
 import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
@@ -8,6 +7,7 @@ import { registerJoinCode } from './account/join-code.ts';
 import { registerList } from './account/list.ts';
 import { registerRecipient } from './account/recipient.ts';
 import { registerResume } from './account/resume.ts';
+import { registerSecure } from './account/secure.ts';
 
 export function registerAccount(program: Command): void {
   const account = program.command('account').description('create, join, list and resume accounts');

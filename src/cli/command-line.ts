@@ -19,7 +19,8 @@ export function serverFlags({ data, profile, endpointUrl, region }: Target): rea
 export const commandLine = (target: Target, ...words: readonly string[]): string =>
   ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
 
-const API_COMMAND = /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|hsm machine remove)/;
+const API_COMMAND =
+  /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|hsm machine remove)/;
 const AWS_COMMAND = /^aws \w+ [\w-]+/;
 const OPERATOR_COMMAND = /^lockholm (?:admin reload|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
 

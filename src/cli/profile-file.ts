@@ -87,7 +87,11 @@ export async function replaceKey(files: readonly string[], id: string, key: Prof
   for (const file of files) {
     const sections = sectionsOf((await read(file)) ?? '');
     const { uid, gid } = await stat(file);
-    await replaceFileDurably(file, sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join(''), 0o600);
+    await replaceFileDurably(
+      file,
+      sections.map((each) => (hasKey(each, id) ? replace(each) : each)).join(''),
+      0o600,
+    );
     // Root may run this on the file of the server's user.
     if (process.getuid?.() === 0) await chown(file, uid, gid);
   }

@@ -58,10 +58,14 @@ export function registerSecure(account: Command): void {
     const rotated = first.KeysToRotate.length - failures.length;
     const lines = [
       `Access keys deactivated: ${Deactivated.length}. KMS keys rotated: ${rotated}.`,
-      ...withoutKey.map((name) => `User ${name} needs a new access key: aws iam create-access-key --user-name ${name}`),
+      ...withoutKey.map(
+        (name) => `User ${name} needs a new access key: aws iam create-access-key --user-name ${name}`,
+      ),
       ...failures,
       ...(last.IsSecured
-        ? [`The account is secured. For the data that remains to be moved: ${commandLine(options, 'custody', 'report')}`]
+        ? [
+            `The account is secured. For the data that remains to be moved: ${commandLine(options, 'custody', 'report')}`,
+          ]
         : reviewLines(last, options)),
     ];
     print(lines.map(printable).join('\n'));
@@ -87,7 +91,9 @@ async function endStolenAccess(options: Options) {
   if (result !== undefined) return { profile: old, result };
   const files = await filesWithKey(credentialsFiles(options), api.accessKeyId);
   if (files.length === 0)
-    throw new Failure('The access key is in no credentials file, where a new one could replace it. Use --profile.');
+    throw new Failure(
+      'The access key is in no credentials file, where a new one could replace it. Use --profile.',
+    );
   const credentials = (await askOperator(api, options)) ?? (await fetchRecoveryKey(api, options));
   await replaceKey(files, api.accessKeyId, credentials);
   printNotice(`The new root access key ${credentials.accessKeyId} is in ${files.join(' and ')}.`);
@@ -99,9 +105,11 @@ async function endStolenAccess(options: Options) {
 async function askOperator(api: ApiClient, options: Options): Promise<ProfileKey | undefined> {
   if (isTenant(options)) return undefined;
   const { Account: AccountId } = await api.call(model, 'GetCheckpoint', {});
-  const created = await callOperator(options.data, 'CreateAccessKey', { AccountId }).catch((error: unknown) => {
-    if (!(error instanceof OperatorFailure && error.code === 'ApprovalRequiredException')) throw error;
-  });
+  const created = await callOperator(options.data, 'CreateAccessKey', { AccountId }).catch(
+    (error: unknown) => {
+      if (!(error instanceof OperatorFailure && error.code === 'ApprovalRequiredException')) throw error;
+    },
+  );
   const key = created?.AccessKey;
   return key && { accessKeyId: key.AccessKeyId, secretAccessKey: key.SecretAccessKey };
 }
@@ -111,7 +119,9 @@ async function fetchRecoveryKey(api: ApiClient, options: Options): Promise<Profi
   const { AccessKeyId, EncryptedSecret } = await api.call(model, 'CreateRecoveryKey', {});
   const secret = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', EncryptedSecret);
   if (secret === undefined)
-    throw new Failure(`${identity} has no key for the account’s recipient. Name your age key with --identity.`);
+    throw new Failure(
+      `${identity} has no key for the account’s recipient. Name your age key with --identity.`,
+    );
   return { accessKeyId: AccessKeyId, secretAccessKey: secret };
 }
 

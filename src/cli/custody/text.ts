@@ -1,6 +1,5 @@
 /** Formats the custody report for a terminal. */
 
-import { theftText } from './theft-text.ts';
 import { witnessSentence } from '../../server/custody/model/checkpoint.ts';
 import type { Report } from '../../server/custody/model/report.ts';
 import { crosswalk } from '../../server/custody/report/crosswalk.ts';
@@ -21,6 +20,7 @@ import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';
 import { overviewText } from './overview-text.ts';
 import { subjectText } from './subject-text.ts';
+import { theftText } from './theft-text.ts';
 
 const MIN_WIDTH = 40;
 

@@ -24,7 +24,10 @@ export function registerRotate(seal: Command): void {
   const command = seal
     .command('rotate')
     .description('replace the root, domain, row and session keys, so that an old copy opens no later secret')
-    .option('--stolen', 'the seal and a backup may be in other hands: tell every account, and list what remains')
+    .option(
+      '--stolen',
+      'the seal and a backup may be in other hands: tell every account, and list what remains',
+    )
     .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
   addServerOptions(withRequestOptions(command)).action(async (options) => {
     const { data, json, yes } = options;
@@ -67,5 +70,7 @@ function showRotated(state: SealState): void {
   showChanged(state);
   print('\nAn old copy of seal and data opens no secret that is created from now on.');
   for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
-    print(`But the key of the slot ${Id} also opens the new seal. If others may have it: change it, add the slot again, and rotate.`);
+    print(
+      `But the key of the slot ${Id} also opens the new seal. If others may have it: change it, add the slot again, and rotate.`,
+    );
 }

@@ -1,6 +1,5 @@
 /** The start of a front that rotates the seal: docs/internals/decisions/seal-slots.md. */
 
-import { endStolenSeal } from './stolen.ts';
 import { hostname } from 'node:os';
 import { ServiceError } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -20,6 +19,7 @@ import { scheduleRenewal } from './renewal.ts';
 import type { SealRotationParts } from './rotation.ts';
 import { hsmFamilies, replaceKeys } from './rotation.ts';
 import { getRotationRecord, recordRotation } from './rotation-record.ts';
+import { endStolenSeal } from './stolen.ts';
 
 export interface RotatingNode {
   readonly postgres: PostgresStore;

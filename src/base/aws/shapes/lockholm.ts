@@ -203,6 +203,13 @@ export interface CountEventsResponse {
   readonly NextToken?: string | undefined;
 }
 
+export type CreateRecoveryKeyRequest = Readonly<Record<string, never>>;
+
+export interface CreateRecoveryKeyResponse {
+  readonly AccessKeyId: string;
+  readonly EncryptedSecret: string;
+}
+
 export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
 
 export interface CreateSignInLinkResponse {
@@ -633,6 +640,42 @@ export interface RevokeVolumeConnectionResponse {
   readonly Pending: boolean;
 }
 
+export interface SecureAccountRequest {
+  readonly KeepRights?: string | undefined;
+}
+
+export interface DeactivatedKey {
+  readonly AccessKeyId: string;
+  readonly UserName?: string | undefined;
+}
+
+export type TheftItemKind =
+  | 'server'
+  | 'account'
+  | 'access-key'
+  | 'right'
+  | 'key-store'
+  | 'key'
+  | 'bucket'
+  | 'volume'
+  | 'snapshot'
+  | 'hsm-cluster';
+
+export interface TheftItem {
+  readonly Kind: TheftItemKind;
+  readonly Name: string;
+  readonly Why: string;
+  readonly Steps: readonly string[];
+}
+
+export interface SecureAccountResponse {
+  readonly IsSecured: boolean;
+  readonly Deactivated: readonly DeactivatedKey[];
+  readonly Rights: readonly TheftItem[];
+  readonly RightsDigest: string;
+  readonly KeysToRotate: readonly string[];
+}
+
 const machineHostId: Shape = { type: 'string', min: 32, max: 64, sensitive: true };
 
 const machineAddress: Shape = { type: 'string', min: 1, max: 45 };
@@ -938,7 +981,13 @@ const countEventsResponse: StructureShape = {
   required: ['Counts'],
 };
 
-const getCustodianRulesRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+const createRecoveryKeyRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+
+const createRecoveryKeyResponse: StructureShape = {
+  type: 'structure',
+  members: { AccessKeyId: text, EncryptedSecret: text },
+  required: ['AccessKeyId', 'EncryptedSecret'],
+};
 
 const signInSecret: Shape = { type: 'string', sensitive: true };
 
@@ -1527,6 +1576,54 @@ const revokeVolumeConnectionResponse: StructureShape = {
   required: ['Pending'],
 };
 
+const secureAccountRequest: StructureShape = {
+  type: 'structure',
+  members: { KeepRights: name },
+  required: [],
+};
+
+const deactivatedKey: StructureShape = {
+  type: 'structure',
+  members: { AccessKeyId: text, UserName: text },
+  required: ['AccessKeyId'],
+};
+
+const deactivatedKeys: Shape = { type: 'list', member: deactivatedKey };
+
+export const theftItemKindValues = [
+  'server',
+  'account',
+  'access-key',
+  'right',
+  'key-store',
+  'key',
+  'bucket',
+  'volume',
+  'snapshot',
+  'hsm-cluster',
+] as const;
+const theftItemKind: Shape = { type: 'string', enum: theftItemKindValues };
+
+const theftItem: StructureShape = {
+  type: 'structure',
+  members: { Kind: theftItemKind, Name: text, Why: text, Steps: texts },
+  required: ['Kind', 'Name', 'Why', 'Steps'],
+};
+
+const theftItems: Shape = { type: 'list', member: theftItem };
+
+const secureAccountResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    IsSecured: flag,
+    Deactivated: deactivatedKeys,
+    Rights: theftItems,
+    RightsDigest: text,
+    KeysToRotate: texts,
+  },
+  required: ['IsSecured', 'Deactivated', 'Rights', 'RightsDigest', 'KeysToRotate'],
+};
+
 export const operations = {
   AddHsmMachine: op<AddHsmMachineRequest, AddHsmMachineResponse>(
     'AddHsmMachine',
@@ -1544,9 +1641,14 @@ export const operations = {
     countEventsRequest,
     countEventsResponse,
   ),
+  CreateRecoveryKey: op<CreateRecoveryKeyRequest, CreateRecoveryKeyResponse>(
+    'CreateRecoveryKey',
+    createRecoveryKeyRequest,
+    createRecoveryKeyResponse,
+  ),
   CreateSignInLink: op<GetCustodianRulesRequest, CreateSignInLinkResponse>(
     'CreateSignInLink',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     createSignInLinkResponse,
   ),
   DeclareHsmMachine: op<DeclareHsmMachineRequest, void>('DeclareHsmMachine', declareHsmMachineRequest, null),
@@ -1560,7 +1662,7 @@ export const operations = {
     describeKeyBackupRequest,
     describeKeyBackupResponse,
   ),
-  EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', getCustodianRulesRequest, null),
+  EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', createRecoveryKeyRequest, null),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
     explainCustodyRequest,
@@ -1568,12 +1670,12 @@ export const operations = {
   ),
   GetAccountLaw: op<GetAccountLawRequest, AccountLaws>(
     'GetAccountLaw',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     accountLaws,
   ),
   GetAccountUsage: op<GetAccountUsageRequest, AccountUsage>(
     'GetAccountUsage',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     accountUsage,
   ),
   GetCheckpoint: op<GetCheckpointRequest, GetCheckpointResponse>(
@@ -1583,7 +1685,7 @@ export const operations = {
   ),
   GetCustodianRules: op<GetCustodianRulesRequest, GetCustodianRulesResponse>(
     'GetCustodianRules',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     getCustodianRulesResponse,
   ),
   GetHsmImage: op<GetHsmImageRequest, GetHsmImageResponse>(
@@ -1598,7 +1700,7 @@ export const operations = {
   ),
   GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
     'GetRootRecipient',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     getRootRecipientResponse,
   ),
   GetVolumeConnection: op<GetVolumeConnectionRequest, GetVolumeConnectionResponse>(
@@ -1616,7 +1718,7 @@ export const operations = {
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
   ListHsmMachines: op<ListHsmMachinesRequest, ListHsmMachinesResponse>(
     'ListHsmMachines',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     listHsmMachinesResponse,
   ),
   ListKeyDependents: op<ListKeyDependentsRequest, ListKeyDependentsResponse>(
@@ -1643,7 +1745,7 @@ export const operations = {
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
   RedeemSignInLink: op<GetCustodianRulesRequest, RedeemSignInLinkResponse>(
     'RedeemSignInLink',
-    getCustodianRulesRequest,
+    createRecoveryKeyRequest,
     redeemSignInLinkResponse,
   ),
   RemoveHsmMachine: op<RemoveHsmMachineRequest, void>('RemoveHsmMachine', addHsmMachineResponse, null),
@@ -1657,5 +1759,10 @@ export const operations = {
     'RevokeVolumeConnection',
     revokeVolumeConnectionRequest,
     revokeVolumeConnectionResponse,
+  ),
+  SecureAccount: op<SecureAccountRequest, SecureAccountResponse>(
+    'SecureAccount',
+    secureAccountRequest,
+    secureAccountResponse,
   ),
 } as const;

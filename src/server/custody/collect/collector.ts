@@ -13,8 +13,6 @@
  *    inherit their laws from it.
  */
 
-import { theftFacts } from '../theft/facts.ts';
-import type { TheftParts } from '../theft/report.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
 import { distinctFacts, type Fact, type Facts, withNewParties } from '../../../custody/facts.ts';
@@ -23,6 +21,8 @@ import type { DeclarationsEntry } from '../../platform/audit/views/declarations.
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Disk } from '../../services/ec2/index.ts';
 import type { DeclaredSince } from '../records/declarations.ts';
+import { theftFacts } from '../theft/facts.ts';
+import type { TheftParts } from '../theft/report.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
@@ -241,7 +241,9 @@ export class Collector {
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
       ...formerFacts(accessPeriods, facts),
-      ...(this.theft ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts }) : []),
+      ...(this.theft
+        ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts })
+        : []),
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];

@@ -1,14 +1,15 @@
 /**
  * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
  */
-import { Stolen } from '../theft/stolen.ts';
-import { theftWarnings } from '../theft/report.ts';
+
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
+import { theftWarnings } from '../theft/report.ts';
+import { Stolen } from '../theft/stolen.ts';
 import { Callers } from './callers.ts';
 import { type ContentProvider, listContentProviders } from './content-providers.ts';
 import { activeCredentials } from './credentials.ts';
@@ -91,7 +92,12 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     custodians,
     people,
     declared: [...declared, ...atWorst],
-    warnings: [...theftWarnings(stolen), ...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
+    warnings: [
+      ...theftWarnings(stolen),
+      ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
+      ...(await sources.warnings()),
+      ...warnings,
+    ],
     machine,
     domainKeys,
     backups,

@@ -134,7 +134,13 @@ export function reportSchema(): object {
           reported: time,
           forEver: text,
           remaining: list(
-            object({ account: text, kind: Type.Enum(theftItemKindValues), name: text, why: text, steps: list(text) }),
+            object({
+              account: text,
+              kind: Type.Enum(theftItemKindValues),
+              name: text,
+              why: text,
+              steps: list(text),
+            }),
           ),
         }),
       ),

@@ -29,4 +29,3 @@ export function inCallOrder(collect: BuildParts['collect']): BuildParts['collect
     return settled.then(() => own);
   };
 }
-

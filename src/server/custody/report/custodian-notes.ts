@@ -11,7 +11,7 @@ import type { Collector } from '../collect/collector.ts';
 import { weakestQuorum } from '../collect/custodians.ts';
 import { machinesOf } from '../collect/nodes.ts';
 import type { People } from '../collect/people.ts';
-import type { Credentials, Machine, Sources } from '../collect/sources.ts';
+import type { Machine, Sources } from '../collect/sources.ts';
 import { joinWords, partyWords } from '../words/party-names.ts';
 
 const LISTED = 3;

@@ -14,8 +14,6 @@
  * page of a report reuses the graph of principals, if it is requested soon enough.
  */
 
-import { inCallOrder, mapInBatches } from './batches.ts';
-import { theftReport, withTheftAdvice } from '../theft/report.ts';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
@@ -49,8 +47,10 @@ import { findWithHistory } from '../subjects/subjects.ts';
 import { audienceOf } from '../suppose/way-words.ts';
 import { wayNamed, waySubject } from '../suppose/ways.ts';
 import { supposedNotes, supposedSentences, supposeSubject } from '../suppose/what-if.ts';
+import { theftReport, withTheftAdvice } from '../theft/report.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
+import { inCallOrder, mapInBatches } from './batches.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { caveatsOf, thiefCaveats } from './caveats.ts';
 import { custodianNotes } from './custodian-notes.ts';

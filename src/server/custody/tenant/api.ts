@@ -2,7 +2,6 @@
  * The custody operations of one account: those that it shares with the operator, and those of the console.
  */
 
-import { theftSummary } from '../theft/words.ts';
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
@@ -19,6 +18,7 @@ import { aboutWords, assumedWords, exposureLines, shortName } from '../report/wo
 import { listKeyDependents } from '../subjects/key-dependents.ts';
 import { wayNames } from '../suppose/way-words.ts';
 import { wayNamed } from '../suppose/ways.ts';
+import { theftSummary } from '../theft/words.ts';
 import { declarationWords } from '../words/declaration-words.ts';
 import { partyWords } from '../words/party-names.ts';
 
@@ -49,7 +49,9 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
     },
 
     async ListCustodyFindings({ After }) {
-      const { subjects, omitted, warnings, theft, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
+      const { subjects, omitted, warnings, theft, next } = await reporter
+        .page(After, PAGE)
+        .catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),
         Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({

@@ -43,7 +43,8 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
     ),
   );
   const passwords = secrets.filter(
-    ({ kind, periods }) => kind === 'store-credential' && periods.some(({ begin }) => begin.time < stolen.before),
+    ({ kind, periods }) =>
+      kind === 'store-credential' && periods.some(({ begin }) => begin.time < stolen.before),
   );
   return withBasis(
     recorded('store', `the theft that was reported on ${toIsoTime(stolen.theft.reported)}`),
@@ -56,7 +57,10 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
 }
 
 /** `id` may also stand for the callers of XKS proxies, or for accounts that the viewer cannot see. */
-function credentialFacts(stolen: Stolen, { id, credentials }: AccountCredentials): readonly FactWithoutBasis[] {
+function credentialFacts(
+  stolen: Stolen,
+  { id, credentials }: AccountCredentials,
+): readonly FactWithoutBasis[] {
   if (stolen.isKnown(id)) return stolen.canActIn(id) ? [keeps(credentialName(id))] : [];
   if (credentials.length === 0) return [doubt('may have the access keys of another account', ASK_OPERATOR)];
   const isStolen = credentials.some(({ account, created }) => created < stolen.accessEnded(account));
@@ -70,7 +74,9 @@ async function contentFacts(stolen: Stolen, context: TheftContext): Promise<read
   const since = disk ? disks.firstWritten(disk) : contentSince(related.question);
   const hasDataKey =
     since < stolen.before ||
-    earlier.some(({ isRewrapped, under }) => isRewrapped && stolen.hasMaterialOf(under?.key, under?.material ?? '')) ||
+    earlier.some(
+      ({ isRewrapped, under }) => isRewrapped && stolen.hasMaterialOf(under?.key, under?.material ?? ''),
+    ) ||
     (disk !== undefined && (await stolen.hasDisk(rows, disks, disk)));
   if ('object' in subject && hasDataKey)
     return [
@@ -85,7 +91,12 @@ async function contentFacts(stolen: Stolen, context: TheftContext): Promise<read
 }
 
 /** Content of unknown age is no older than the buckets that it has been in, and a key's than the key. */
-function contentSince({ contentSince: written, bucketKeys = [], earlierBuckets = [], keys }: Question): number {
+function contentSince({
+  contentSince: written,
+  bucketKeys = [],
+  earlierBuckets = [],
+  keys,
+}: Question): number {
   if (written === undefined) return Math.min(...keys.map(({ record }) => record?.created ?? Infinity));
   const buckets = [...bucketKeys.map(({ bucket }) => bucket.value), ...earlierBuckets];
   return written > 0 ? written : Math.min(...buckets.map(({ created }) => created));

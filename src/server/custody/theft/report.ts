@@ -1,16 +1,16 @@
 /** The parts of a report and of an answer that concern a reported theft. */
 
-import type { Answer } from '../ask/ask.ts';
-import { isYes } from '../../../custody/levels.ts';
-import type { Standing } from '../rate/ladder.ts';
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
+import { isYes } from '../../../custody/levels.ts';
 import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
 import { getAuthorityCertificate } from '../../platform/auth/stored-authority-row.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Answer } from '../ask/ask.ts';
 import type { Disks } from '../collect/disks.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { TheftReport } from '../model/report.ts';
+import type { Standing } from '../rate/ladder.ts';
 import { findRemaining, SECURE_ACCOUNT } from './remaining.ts';
 import type { Stolen } from './stolen.ts';
 
@@ -49,7 +49,11 @@ async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<re
   const add = (Name: string, Why: string, ...Steps: readonly string[]) =>
     items.push({ Kind: 'server', Name, Why, Steps });
   if (theft.rotated === undefined)
-    add('seal', 'The stolen seal is still in use, so the thief can open every new secret.', 'lockholm seal show');
+    add(
+      'seal',
+      'The stolen seal is still in use, so the thief can open every new secret.',
+      'lockholm seal show',
+    );
   else if (theft.authority !== undefined && theft.authority === (await getAuthorityCertificate(rows)))
     add(
       'certificate authority',
@@ -78,7 +82,8 @@ export async function withTheftAdvice(
   { actor, level, judged }: Standing,
 ): Promise<Answer> {
   const hasSecret = judged.world.each('keeper').some(({ party }) => party === PAST_THIEF);
-  const isReason = actor.id === PAST_THIEF || (actor.parties.includes(PAST_THIEF) && answer.after === undefined);
+  const isReason =
+    actor.id === PAST_THIEF || (actor.parties.includes(PAST_THIEF) && answer.after === undefined);
   if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return answer;
   const { after: _, ...rest } = answer;
   return { ...rest, ...(await stepsFor(parts, found)) };
@@ -95,6 +100,7 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
   // Securing the account shows the rights, and asks which of them to keep.
   const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
-  const next = steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
+  const next =
+    steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
   return { next: `${next} What was stolen stays exposed for ever.`, steps };
 }

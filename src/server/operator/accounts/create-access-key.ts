@@ -1,13 +1,17 @@
-import type { Rows } from '../../platform/database/rows-contract.ts';
-import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
 import { accountId, displayName, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
+import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { findConfirmedRecipient, recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
+import {
+  findConfirmedRecipient,
+  recipientAt,
+  recipientTable,
+} from '../../platform/service/custodians/recipients.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { effectsChanged } from '../custodians/gate.ts';

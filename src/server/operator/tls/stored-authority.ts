@@ -8,8 +8,8 @@ import { dirname } from 'node:path';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
-import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import { AUTHORITY_ROW, authorityTable } from '../../platform/auth/stored-authority-row.ts';
+import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
 
 /**

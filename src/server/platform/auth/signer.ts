@@ -3,12 +3,12 @@
  * checks.
  */
 
-import { accountTable } from './accounts.ts';
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type AccessKey, callerOf } from './access-keys.ts';
+import { accountTable } from './accounts.ts';
 import { userOrRoleTable, userTable } from './directory/entity.ts';
 import { type SessionKeys, sessionCaller } from './session.ts';
 

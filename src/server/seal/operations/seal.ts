@@ -1,8 +1,5 @@
 /** The operator's operations on the seal: docs/operate/seals.md. */
 
-import { reportTheft } from '../../platform/auth/theft.ts';
-import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
-import { joinChanges } from '../../platform/database/table.ts';
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { isAgeRecipient } from '../../../base/crypto/age.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -17,12 +14,16 @@ import {
   sealShape,
   slotInWords,
 } from '../../../keys/seal/state.ts';
+import { reportTheft } from '../../platform/auth/theft.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
 import {
   type Description,
   type OperatorCall,
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
+import { markStolen } from '../renewal.ts';
 import { hsmFamilies } from '../rotation.ts';
 
 /** What a change of the seal involves beyond this front. */
@@ -133,7 +134,11 @@ const THEFT_EFFECTS = [
 
 /** Every account gets the event. An approved call is copied to all of them anyway. */
 const announceTheft = async (call: OperatorCall, rows: Rows): Promise<RowsChange> =>
-  joinChanges(await reportTheft(rows, call.time), call.approved ? {} : await copyEventTo('all', call, rows));
+  joinChanges(
+    await reportTheft(rows, call.time),
+    await markStolen(rows),
+    call.approved ? {} : await copyEventTo('all', call, rows),
+  );
 
 /** Throws ValidationException for a change that cannot be made. */
 async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): Promise<readonly string[]> {

@@ -3,7 +3,6 @@
  * docs/internals/decisions/custody-reach.md#a-tenants-report.
  */
 
-import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
@@ -34,6 +33,7 @@ import { getCheckpoint, getLogProof, listLogEntries } from './proofs.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
+import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findOutsideRights } from './theft/outside-rights.ts';

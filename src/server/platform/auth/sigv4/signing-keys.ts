@@ -7,7 +7,6 @@
  * therefore rate-limited for scopes that have not had a valid signature.
  */
 
-import { accountTable } from '../accounts.ts';
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -18,6 +17,7 @@ import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../database/rows-contract.ts';
 import type { Table } from '../../database/table.ts';
 import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys.ts';
+import { accountTable } from '../accounts.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { claimsBytes, type KeyedClaims } from '../session.ts';
 import { findKeySigner, findSessionSigner, type Signer } from '../signer.ts';

@@ -1,13 +1,13 @@
 /** The age recipients of accounts. On a server with custodians, new root secrets are encrypted to them. */
 
 import { DAY_MS } from '../../../../base/clock.ts';
-import type { AccountId } from '../../../../base/ids.ts';
-import type { Rows } from '../../database/rows-contract.ts';
-import { listActions } from './actions.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
 import { validationError } from '../../../../base/errors.ts';
+import type { AccountId } from '../../../../base/ids.ts';
 import { toAccountOfId } from '../../database/charges.ts';
+import type { Rows } from '../../database/rows-contract.ts';
 import { defineTable } from '../../database/table.ts';
+import { listActions } from './actions.ts';
 
 /** How long an account can object to a recipient that a quorum has announced. */
 export const NOTICE_DAYS = 7;

@@ -21,7 +21,8 @@ export const rotationDue = (from: number, periodInDays: number): number => from 
 /** Returns whether automatic rotation is active. It is suspended while a deletion is pending. */
 export const rotates = (key: KeyRecord): boolean => key.rotation.enabled && !isToBeDeleted(key);
 
-export const hasOnDemandRotationLeft = (key: KeyRecord): boolean => key.onDemandRotations < MAX_ON_DEMAND_ROTATIONS;
+export const hasOnDemandRotationLeft = (key: KeyRecord): boolean =>
+  key.onDemandRotations < MAX_ON_DEMAND_ROTATIONS;
 
 /** Throws LimitExceededException if the key has used all its on-demand rotations. */
 export function requireOnDemandRotationLeft(key: KeyRecord): void {

@@ -11,7 +11,12 @@ import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { type AccountId, accountInArn, keyArn } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
-import { entityArn, idPrefixes, type Role, userOrRoleTable } from '../../../platform/auth/directory/entity.ts';
+import {
+  entityArn,
+  idPrefixes,
+  type Role,
+  userOrRoleTable,
+} from '../../../platform/auth/directory/entity.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { Table } from '../../../platform/database/table.ts';
