@@ -16,8 +16,8 @@ import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
 import { VOLUME_HOST_GIVEN_UP } from './volume/give-up-host.ts';
 
-/** `path` is the file of the request, or `-`. */
-type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
+/** `path` is the file of the request, or `-`, and `input` is what it asks for. */
+type FollowUp<Output> = (output: Output, data: string, path: string, input: object) => Promise<void> | void;
 
 const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = async (
   { AccountId = '', EncryptedCredentials },
@@ -53,7 +53,7 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),
-  RotateSeal: (state, data) => followRotation(state, data),
+  RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
 };
 
 const ROTATE_NEXT =
@@ -83,7 +83,7 @@ export async function runSigned(
   const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
   try {
     if (json) printJson(output);
-    else await (followUp ?? showMembers)(output, data, path);
+    else await (followUp ?? showMembers)(output, data, path, input);
     if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
   } finally {
     if (needsReview(file))

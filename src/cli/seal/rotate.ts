@@ -16,9 +16,9 @@ const WAIT_MS = 15 * 60_000;
 const STOLEN_WARNING =
   'Connections to volumes end, and every account is told of the theft. That cannot be undone.\nTo confirm: lockholm seal rotate';
 const AFTER_THEFT =
-  'The theft is recorded. The thief still has all access keys and KMS keys. For what remains to be done: lockholm custody report';
+  'The theft is recorded. The thief still has all access keys and your own KMS keys. For what remains to be done: lockholm custody report';
 const AFTER_ROUTINE =
-  'Such a copy still has all access keys and KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
+  'An old copy still has all access keys and your own KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
 
 export function registerRotate(seal: Command): void {
   const command = seal
@@ -40,15 +40,20 @@ export function registerRotate(seal: Command): void {
           (options.stolen ? `${STOLEN_WARNING} --stolen --yes` : 'To confirm: lockholm seal rotate --yes'),
         EXIT_USAGE,
       );
-    await followRotation(await callOperator(data, 'RotateSeal', input), data, json);
-    if (!json) print(options.stolen ? AFTER_THEFT : AFTER_ROUTINE);
+    await followRotation(await callOperator(data, 'RotateSeal', input), data, input, json);
   });
 }
 
 /** Shows the outcome of `RotateSeal`. A node only writes the new seal, so there is nothing to wait for. */
-export async function followRotation(state: SealState, data: string, json = false): Promise<void> {
+export async function followRotation(
+  state: SealState,
+  data: string,
+  { Stolen }: { readonly Stolen?: unknown },
+  json = false,
+): Promise<void> {
   if (state.Next !== undefined) (json ? printJson : showChanged)(state);
   else (json ? printJson : showRotated)(await waitForRotation(data));
+  if (!json) print(Stolen ? AFTER_THEFT : AFTER_ROUTINE);
 }
 
 async function waitForRotation(data: string): Promise<SealState> {

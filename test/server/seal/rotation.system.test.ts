@@ -105,7 +105,7 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   assert.equal((await lockholm(['seal', 'rotate', '--data', data])).code, 2);
   assert.match(
     await run('seal', 'rotate', '--yes'),
-    /generation 2.*default S3 key.*lockholm key rekey.*access keys/s,
+    /generation 2.*access keys.*lockholm seal rotate --stolen/s,
   );
   assert.deepEqual(readFileSync(path('seal.generation-1')), oldSeal);
   assert.equal(stateUnder(path('seal.generation-1')), undefined);
@@ -257,8 +257,7 @@ test('with custodians every change needs approval, and the report follows the ro
   await assert.rejects(site.operator('RotateSeal'), { code: 'ApprovalRequiredException' });
   const report = await run('custody', 'report', '--json');
   assert.match(report, /With a seal from before its rotation, a backup from before the custodians/);
-  assert.match(report, /opens no later secret.*default S3 key/);
-  assert.match(report, /These access keys are older than that rotation: AKIA/);
+  assert.match(report, /opens no later secret.*access keys/);
 });
 
 test('the authority of --tls auto is restored after a rotation', async () => {

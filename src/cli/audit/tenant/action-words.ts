@@ -1,5 +1,6 @@
 /** Words the operator's new actions for a tenant. All text comes from the server, which may be hostile. */
 
+import type { JsonObject } from '../../../base/text/json.ts';
 import { unpadded } from '../../../base/text/printable.ts';
 import type { Verified } from '../../../verify/tenant/check.ts';
 import type { OperatorAction } from '../../../verify/tenant/operator-actions.ts';
@@ -7,12 +8,17 @@ import type { OperatorAction } from '../../../verify/tenant/operator-actions.ts'
 const DETAILS_MAX = 1000;
 
 /** What the tenant can do about an action. An action is printed whether or not it has a row. */
-const RESPONSES: ReadonlyMap<string, string> = new Map([
+const RESPONSES = new Map<string, (input: JsonObject) => string | undefined>([
   [
     'AnnounceRootRecipient',
-    'If you did not ask for this, object now with your own recipient: lockholm account recipient age1...',
+    () =>
+      'If you did not ask for this, object now with your own recipient: lockholm account recipient age1...',
   ],
+  ['RotateSeal', ({ stolen, Stolen }) => ((stolen ?? Stolen) ? AFTER_THEFT : undefined)],
 ]);
+
+const AFTER_THEFT =
+  'The seal and the data were stolen, and your access keys and KMS keys with them. Run now: lockholm account secure';
 
 const RULES_CHANGED =
   'The custodians’ rules are not those of your last check. Read them: lockholm audit operator';
@@ -40,7 +46,7 @@ export function actionLines({ actions, unlistedActions, hasNewRules, saved }: Ve
 function describe({ name, resources, details, approval, review }: OperatorAction): readonly string[] {
   if (approval && review)
     return [`${review.name} found ${approval.statement.operation} ${review.verdict}: ${review.note}`];
-  const response = RESPONSES.get(name) ?? [];
+  const response = RESPONSES.get(name)?.(approval?.statement.input ?? details) ?? [];
   if (approval) {
     const { effects, requester, reason } = approval.statement;
     const approvers = [approval.approvers].flat().join(', ');

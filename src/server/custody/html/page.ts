@@ -17,6 +17,7 @@ import {
   supposition,
   UNDECLARED,
 } from '../report/words.ts';
+import { theftSummary } from '../theft/words.ts';
 import { declarationWords, nameWords } from '../words/declaration-words.ts';
 import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
@@ -46,7 +47,7 @@ export function reportPage(report: Report, { ways, answer }: PageExtras = {}): s
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <meta name="referrer" content="no-referrer"><title>${title} ${host}, ${validAt.time}</title><style>${style}</style></head>
 <body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
-${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
+${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
 ${ways ? comparison(ways) : ''}
 ${answer ? answerSection(answer) : ''}

@@ -8,7 +8,7 @@
 
 import { hash } from 'node:crypto';
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
-import { type AccountId, accountInArn, keyArn } from '../../../../base/ids.ts';
+import { type AccountId, accountInArn, keyArn, parseAccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import {
@@ -29,6 +29,8 @@ import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
 export interface OutsideRight extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
   /** Everything that decides what it allows, so that a confirmation does not cover a later change. */
   readonly content: unknown;
+  /** The principals of other accounts that it lets in. */
+  readonly admits?: readonly string[];
 }
 
 interface Scope {
@@ -75,12 +77,15 @@ async function* rowsOf<T>({ rows, account }: Scope, table: Table<T>): AsyncGener
 }
 
 /** `principal` is an account, an ARN, or a unique id with or without a session. */
-async function isOwn({ rows, account }: Scope, principal: string): Promise<boolean> {
-  if (principal.startsWith('arn:')) return accountInArn(principal) === account;
+export async function accountOfPrincipal(rows: Rows, principal: string): Promise<string | undefined> {
+  if (principal.startsWith('arn:')) return accountInArn(principal);
   const [id = ''] = principal.split(':');
-  if (!/^A(?:IDA|ROA)[A-Z0-9]+$/.test(id)) return id === account;
-  return (await rows.get(userOrRoleTable, id))?.value.account === account;
+  if (!/^A(?:IDA|ROA)[A-Z0-9]+$/.test(id)) return parseAccountId(id);
+  return (await rows.get(userOrRoleTable, id))?.value.account;
 }
+
+const isOwn = async ({ rows, account }: Scope, principal: string): Promise<boolean> =>
+  (await accountOfPrincipal(rows, principal)) === account;
 
 /** A statement with `NotPrincipal` has no `Principal`, and admits everybody else. */
 async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement): Promise<readonly string[]> {
@@ -103,6 +108,7 @@ async function* ofPolicy(scope: Scope, arn: string, document: string): AsyncGene
     Why: `Its policy admits ${[...new Set(outsiders.flat())].join(', ')}.`,
     Steps: [sh`lockholm policy remove-statement ${arn} ${names}`],
     content: document,
+    admits: outsiders.flat(),
   };
 }
 
@@ -124,6 +130,7 @@ async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
       Why: `It has a grant for ${grantee}, from account ${grant.issuer}.`,
       Steps: [sh`aws kms revoke-grant --region ${region} --key-id ${arn} --grant-id ${id}`],
       content: null,
+      admits: [grantee],
     };
   }
 }
@@ -158,6 +165,7 @@ async function* ofVolumes(scope: Scope): AsyncGenerator<OutsideRight> {
           sh`aws ec2 reset-snapshot-attribute --region ${region} --snapshot-id ${id} --attribute createVolumePermission`,
         ],
         content: null,
+        admits: sharedWith,
       };
   for await (const { id, value } of scanAll(scope.rows, defaultsTable, `${scope.account}/`)) {
     const [, region = ''] = id.split('/');

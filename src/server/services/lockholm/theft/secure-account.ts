@@ -6,11 +6,12 @@
  * key to a recipient that the thief can neither open nor choose. `SecureAccount` accepts only such a key.
  */
 
+import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { encryptToRecipient } from '../../../../base/crypto/age.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
 import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
-import { accountTable } from '../../../platform/auth/accounts.ts';
+import { accountTable, listAccounts } from '../../../platform/auth/accounts.ts';
 import { userTable } from '../../../platform/auth/directory/entity.ts';
 import {
   accessEnded,
@@ -27,7 +28,13 @@ import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
 import { operation } from '../operation.ts';
-import { digestOfRights, findOutsideRights, findUnconfirmedRecipient } from './outside-rights.ts';
+import {
+  accountOfPrincipal,
+  digestOfRights,
+  findOutsideRights,
+  findUnconfirmedRecipient,
+  type OutsideRight,
+} from './outside-rights.ts';
 import { canRotateAway } from './stolen-keys.ts';
 
 /** Rejects unless the stolen seal is out of use, and a root access key has signed the call. */
@@ -90,11 +97,13 @@ export const secureAccount = operation('SecureAccount', {
           ...(await findUnconfirmedRecipient(rows, account, call.time)),
         ];
     const RightsDigest = digestOfRights(rights);
-    const isConfirmed = !wasSecured && stolenKeys.length === 0 && KeepRights === RightsDigest;
+    const partners = await findStolenPartners(rows, theft, rights);
+    const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
+    const isConfirmed = !wasSecured && isShutOut && KeepRights === RightsDigest;
     const output = {
       IsSecured: wasSecured || isConfirmed,
       Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
-      Rights: rights.map(({ Name, Why, Steps }) => ({ Kind: 'right' as const, Name, Why, Steps })),
+      Rights: rights.map((right, index) => describeRight(right, partners[index])),
       RightsDigest,
       KeysToRotate: await findKeysToRotate(rows, theft, account),
     };
@@ -114,6 +123,27 @@ export const secureAccount = operation('SecureAccount', {
     return output;
   },
 });
+
+/**
+ * Returns, for each right, an admitted account that still has a stolen access key. Through it the thief could
+ * add new credentials after this account counts as secured. The other account need not be secured itself,
+ * because two accounts that admit each other would then wait for ever.
+ */
+async function findStolenPartners(rows: Rows, theft: Theft, rights: readonly OutsideRight[]) {
+  if (rights.length === 0) return [];
+  const keys = await findStolenAccessKeys(rows, theft, await listAccounts(rows));
+  const stolen = new Set<string | undefined>(keys.map(({ value }) => value.account));
+  return Array.fromAsync(rights, async ({ admits = [] }) => {
+    const accounts = await Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal));
+    return accounts.find((id) => stolen.has(id));
+  });
+}
+
+function describeRight({ Name, Why, Steps }: OutsideRight, stolenPartner: string | undefined): TheftItem {
+  if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
+  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has run lockholm account secure, because the thief has its access keys.`;
+  return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
+}
 
 async function describeKey(rows: Rows, { id, value }: Stored<AccessKey>) {
   const user = value.user === undefined ? undefined : await rows.get(userTable, value.user);
