@@ -10,7 +10,7 @@ import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ProfileKey } from '../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../api-client.ts';
-import { awsFiles, loadProfile, type Profile } from '../api-profile.ts';
+import { awsFiles, loadProfile, type Profile, selectProfile } from '../api-profile.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { confirm } from '../confirm.ts';
 import { isTenant } from '../custody/connection.ts';
@@ -83,9 +83,17 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
 
 const credentialsFiles = ({ data }: Options) => [awsFiles(process.env)[1], join(data, 'credentials')];
 
+/** `account join` saves the root access key beside the profile for daily work, which printed commands name. */
+async function loadRootProfile(options: Options): Promise<Profile> {
+  const name = options.profile ?? process.env.AWS_PROFILE;
+  const root = { ...options, profile: `${name}-root` };
+  const hasRoot = name !== undefined && 'aws_access_key_id' in (await selectProfile(root, process.env));
+  return loadProfile(hasRoot ? root : options);
+}
+
 /** The new key is saved before the old ones end, so that a crash cannot lock the owner out. */
 async function endStolenAccess(options: Options) {
-  const old = await loadProfile(options);
+  const old = await loadRootProfile(options);
   const api = new ApiClient(old, options);
   const result = await api.call(model, 'SecureAccount', {}).catch(ignoreError('StolenCredentialException'));
   if (result !== undefined) return { profile: old, result };

@@ -295,6 +295,7 @@ export const NOT_TRIED: Readonly<Record<string, string>> = {
   'iam:CreateAccessKey': 'it has no members but the user',
   'xks:CreateProxy': 'it has no members but the name',
   'xks:CreateProxyCredential': 'it creates a credential',
+  'lockholm:CreateRecoveryKey': 'it creates a credential',
   'lockholm:CreateSignInLink': 'it creates a credential',
   'kms:EnableKey': 'it has no members but the key',
   'iam:SetDefaultPolicyVersion': 'it has no members but the version',
