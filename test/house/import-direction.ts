@@ -53,6 +53,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'rate/',
     'suppose/',
     'ask/',
+    'theft/',
     'report/',
     'html/',
     'api.ts',

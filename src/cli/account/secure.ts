@@ -83,7 +83,9 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
 
 const credentialsFiles = ({ data }: Options) => [awsFiles(process.env)[1], join(data, 'credentials')];
 
-/** `account join` saves the root access key beside the profile for daily work, which printed commands name. */
+/**
+ * `account join` saves the root access key beside the profile for daily work, which printed commands name.
+ */
 async function loadRootProfile(options: Options): Promise<Profile> {
   const name = options.profile ?? process.env.AWS_PROFILE;
   const root = { ...options, profile: `${name}-root` };

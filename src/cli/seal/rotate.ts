@@ -14,7 +14,7 @@ const POLL_MS = 200;
 const WAIT_MS = 15 * 60_000;
 
 const STOLEN_WARNING =
-  'Connections to volumes end, and every account is told of the theft. That cannot be undone.\nTo confirm: lockholm seal rotate';
+  'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
 const AFTER_THEFT =
   'The theft is recorded. The thief still has all access keys and your own KMS keys. For what remains to be done: lockholm custody report';
 const AFTER_ROUTINE =

@@ -1,6 +1,7 @@
 /**
- * `seal rotate --stolen` against a real thief. After each printed step the owner writes every kind of data, and
- * the thief tries to read it: from the files, over the network, and through the APIs. The tests run in order.
+ * `seal rotate --stolen` against a real thief. After each printed step the owner writes every kind of data,
+ * and the thief tries to read it: from the files, over the network, and through the APIs. The tests run in
+ * order.
  */
 
 import assert from 'node:assert/strict';

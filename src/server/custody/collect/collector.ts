@@ -21,8 +21,6 @@ import type { DeclarationsEntry } from '../../platform/audit/views/declarations.
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Disk } from '../../services/ec2/index.ts';
 import type { DeclaredSince } from '../records/declarations.ts';
-import { theftFacts } from '../theft/facts.ts';
-import type { TheftParts } from '../theft/report.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
@@ -61,6 +59,8 @@ import { findRelated, type Related } from './related.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import type { TheftParts } from './stolen.ts';
+import { theftFacts } from './theft.ts';
 import { stolenPlaceFacts } from './thief.ts';
 
 export interface Collected {

@@ -8,8 +8,6 @@ import type { DeclarationsEntry } from '../../platform/audit/views/declarations.
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
-import { theftWarnings } from '../theft/report.ts';
-import { Stolen } from '../theft/stolen.ts';
 import { Callers } from './callers.ts';
 import { type ContentProvider, listContentProviders } from './content-providers.ts';
 import { activeCredentials } from './credentials.ts';
@@ -23,6 +21,7 @@ import { databaseHistory, withDistinctNodes } from './nodes.ts';
 import { People } from './people.ts';
 import { Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { Stolen, theftWarnings } from './stolen.ts';
 import { XksProxies } from './xks-proxies.ts';
 
 export interface Common {

@@ -1,6 +1,6 @@
 /**
- * Lists everything through which the thief of a reported copy can read new data, each with its remedy. The list
- * comes from the present rows, so an item leaves it when it is done, and returns if it is undone.
+ * Lists everything through which the thief of a reported copy can read new data, each with its remedy. The
+ * list comes from the present rows, so an item leaves it when it is done, and returns if it is undone.
  *
  * The order matters. A thief who can still call the APIs would read the new keys' data too, and a bucket can
  * move to new material only after its key has some.
@@ -28,7 +28,7 @@ import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import type { Disks } from '../collect/disks.ts';
 import { type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import type { Stolen } from './stolen.ts';
+import { SECURE_ACCOUNT, type Stolen } from '../collect/stolen.ts';
 
 export interface Scope {
   readonly rows: Rows;
@@ -38,8 +38,6 @@ export interface Scope {
   /** If it is set, only these keys, buckets, volumes and clusters are examined. */
   readonly only?: readonly string[];
 }
-
-export const SECURE_ACCOUNT = 'lockholm account secure';
 
 const finders = [accessKeys, rights, proxyCredentials, keyStores, kmsKeys, buckets, volumes, clusters];
 
@@ -173,7 +171,9 @@ async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
   }
 }
 
-/** Only a copy under another KMS key gets a new data key: see `createContent` in services/ec2/new-image.ts. */
+/**
+ * Only a copy under another KMS key gets a new data key: see `createContent` in services/ec2/new-image.ts.
+ */
 function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk): readonly string[] {
   const ec2 = (command: string, ...flags: readonly string[]) =>
     sh`aws ec2 ${command} --region ${region} ${flags}`;

@@ -5,20 +5,12 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { isYes } from '../../../custody/levels.ts';
 import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
 import { getAuthorityCertificate } from '../../platform/auth/stored-authority-row.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Answer } from '../ask/ask.ts';
-import type { Disks } from '../collect/disks.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
+import type { TheftParts } from '../collect/stolen.ts';
 import type { TheftReport } from '../model/report.ts';
 import type { Standing } from '../rate/ladder.ts';
-import { findRemaining, SECURE_ACCOUNT } from './remaining.ts';
-import type { Stolen } from './stolen.ts';
-
-export interface TheftParts {
-  readonly rows: Rows;
-  readonly disks: Disks;
-  readonly stolen: Stolen;
-}
+import { findRemaining } from './remaining.ts';
 
 const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
   account,
@@ -63,17 +55,9 @@ async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<re
   return items;
 }
 
-/** Returns a warning for every answer, for as long as the thief can call the APIs. */
-export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
-  if (stolen === undefined || !stolen.accounts.some(({ id }) => stolen.canActIn(id))) return [];
-  return [
-    `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
-  ];
-}
-
 /**
- * Replaces the next step of an answer with the subject's part of the list, if the past thief is the reason for
- * that answer. It then promises no better level, because the stolen copy lasts.
+ * Replaces the next step of an answer with the subject's part of the list, if the past thief is the reason
+ * for that answer. It then promises no better level, because the stolen copy lasts.
  */
 export async function withTheftAdvice(
   answer: Answer,

@@ -1,9 +1,9 @@
 /**
  * The record that the seal and the data were stolen: docs/internals/decisions/theft.md.
  *
- * Nobody knows for sure when a copy was taken, so the thief counts as having every secret from before the
- * rotation that follows the report. Those include all access keys, with which it can go on adding credentials
- * and rights. So each account has a second, later time: the one at which its owner has secured it.
+ * The time at which a copy was taken is rarely known, so the thief counts as having every secret from before
+ * the rotation that follows the report. Those include all access keys, with which it can add credentials and
+ * rights later. So each account has a second, later time: the one at which its owner has secured it.
  */
 
 import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';

@@ -46,8 +46,8 @@ export async function requireRecipient(text: string): Promise<void> {
 }
 
 /**
- * Returns the account's recipient at `time`, if custodians have approved it. Any access key of the account can
- * set another one, so after a theft only this one is known to be the owner's.
+ * Returns the account's recipient at `time`, if custodians have approved it. Any access key of the account
+ * can set another one, so after a theft only this one is known to be the owner's.
  */
 export async function findConfirmedRecipient(
   rows: Rows,

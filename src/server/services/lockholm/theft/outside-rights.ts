@@ -1,6 +1,6 @@
 /**
- * Lists everything in an account that lets others in, or sends its data to others' keys. A thief with a stolen
- * access key may have added any of it, and would keep it when all access keys are replaced.
+ * Lists everything in an account that lets others in, or sends its data to others' keys. A thief with a
+ * stolen access key may have added any of it, and would keep it when all access keys are replaced.
  *
  * The list comes from the present rows and not from the log, because the time of a theft is rarely known, and
  * entries expire. Rights among the account's own users and roles are left out: they need an access key.

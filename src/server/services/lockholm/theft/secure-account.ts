@@ -2,8 +2,9 @@
  * Takes an account back from the thief of a copy: docs/internals/decisions/theft.md.
  *
  * The thief has every access key that the owner has, so a signature cannot tell them apart, and whatever a
- * call returns the thief can ask for too. Hence two operations. `CreateRecoveryKey` encrypts a new root access
- * key to a recipient that the thief can neither open nor choose. `SecureAccount` accepts only such a key.
+ * call returns the thief can ask for too. Hence two operations. `CreateRecoveryKey` encrypts a new root
+ * access key to a recipient that the thief can neither open nor choose. `SecureAccount` accepts only such a
+ * key.
  */
 
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';

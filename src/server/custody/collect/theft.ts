@@ -8,11 +8,11 @@ import { ASK_OPERATOR, NEW_DATA } from '../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../custody/facts.ts';
 import { credentialName, PAST_THIEF, UNENCRYPTED } from '../../../custody/names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { AccountCredentials } from '../collect/credentials.ts';
-import type { Disks } from '../collect/disks.ts';
-import type { Question } from '../collect/question.ts';
-import type { Related } from '../collect/related.ts';
-import type { StoredSecret } from '../collect/secrets.ts';
+import type { AccountCredentials } from './credentials.ts';
+import type { Disks } from './disks.ts';
+import type { Question } from './question.ts';
+import type { Related } from './related.ts';
+import type { StoredSecret } from './secrets.ts';
 import type { Stolen } from './stolen.ts';
 
 /** Stands for the keys of single objects and volumes that the thief has, whatever protects them now. */

@@ -1,9 +1,10 @@
 /**
- * Decides what the thief of a reported copy has. The verdicts (facts.ts) and the list of what remains
- * (remaining.ts) both ask this class, so that they cannot disagree.
+ * Decides what the thief of a reported copy has. The verdicts (theft.ts) and the list of what remains
+ * (../theft/remaining.ts) both ask this class, so that they cannot disagree.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
 import type { AccessKey } from '../../platform/auth/access-keys.ts';
 import type { Account } from '../../platform/auth/accounts.ts';
 import {
@@ -17,8 +18,16 @@ import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/index.ts';
 import type { Disk } from '../../services/ec2/index.ts';
-import { type Disks, protectionOf } from '../collect/disks.ts';
-import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
+import { type Disks, protectionOf } from './disks.ts';
+import type { KeyHistory, MaterialHistory } from './key-history.ts';
+
+export const SECURE_ACCOUNT = 'lockholm account secure';
+
+export interface TheftParts {
+  readonly rows: Rows;
+  readonly disks: Disks;
+  readonly stolen: Stolen;
+}
 
 interface StolenParts {
   readonly theft: Theft;
@@ -91,9 +100,9 @@ export class Stolen {
   }
 
   /**
-   * Whether the thief may have the data key of a volume or snapshot, or a key for its connection. A copy under
-   * the same KMS key keeps the data key, although it is wrapped under the newest material. So the whole pool
-   * counts, with the sources that were in it.
+   * Whether the thief may have the data key of a volume or snapshot, or a key for its connection. A copy
+   * under the same KMS key keeps the data key, although it is wrapped under the newest material. So the whole
+   * pool counts, with the sources that were in it.
    */
   async hasDisk(rows: Rows, disks: Disks, disk: Disk): Promise<boolean> {
     const pool = [disk, ...disks.inPool(disk.pool)];
@@ -104,6 +113,14 @@ export class Stolen {
     }
     return false;
   }
+}
+
+/** Returns a warning for every answer, for as long as the thief can call the APIs. */
+export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
+  if (stolen === undefined || !stolen.accounts.some(({ id }) => stolen.canActIn(id))) return [];
+  return [
+    `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
+  ];
 }
 
 function opensCluster(theft: Theft, { family, start, elsewhere }: ClusterRecord): boolean {
