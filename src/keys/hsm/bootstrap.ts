@@ -2,6 +2,7 @@
  * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup.
  * Initialization and activation also rewrite it.
  */
+
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
@@ -11,6 +12,7 @@ import type { Change, Vault } from './files/vault.ts';
 import { newUnlockCode } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
+import { withOwnPassword } from './quorum/administrators.ts';
 import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';
@@ -159,7 +161,7 @@ export async function activate(
   hostSecret: KeyObject,
 ): Promise<string> {
   const { ids, vault } = hsm.parts;
-  const admin = await newUser('admin', password);
+  const admin = withOwnPassword(await newUser('admin', password));
   // The HSM may have been erased or halted while the password was hashed.
   vault.store.requireOpen();
   // If the disk were full, the HSM would be activated, but its unlock code would be lost.

@@ -12,13 +12,14 @@ const RESPONSES = new Map<string, (input: JsonObject) => string | undefined>([
   [
     'AnnounceRootRecipient',
     () =>
-      'If you did not ask for this, object now with your own recipient: lockholm account recipient age1...',
+    'If you did not ask for this, object now with your own recipient: lockholm account recipient age1... --profile PROFILE. ' +
+      'If you have none, get one with: lockholm account join --new-key',
   ],
   ['RotateSeal', ({ stolen, Stolen }) => ((stolen ?? Stolen) ? AFTER_THEFT : undefined)],
 ]);
 
 const AFTER_THEFT =
-  'The seal and the data were stolen, and your access keys and KMS keys with them. Run now: lockholm account secure';
+  'The seal and the data were stolen, and your access keys and KMS keys with them. Run now: lockholm account secure --profile PROFILE';
 
 const RULES_CHANGED =
   'The custodians’ rules are not those of your last check. Read them: lockholm audit operator';
@@ -44,13 +45,20 @@ export function actionLines({ actions, unlistedActions, hasNewRules, saved }: Ve
 }
 
 function describe({ name, resources, details, approval, review }: OperatorAction): readonly string[] {
-  if (approval && review)
-    return [`${review.name} found ${approval.statement.operation} ${review.verdict}: ${review.note}`];
   const response = RESPONSES.get(name)?.(approval?.statement.input ?? details) ?? [];
   if (approval) {
-    const { effects, requester, reason } = approval.statement;
+    const { operation, effects, requester, reason } = approval.statement;
+    const finding = review ? [`${review.name} found ${operation} ${review.verdict}: ${review.note}`] : [];
+    // The action itself was printed when it ran.
+    if (review && name === 'ReviewAction') return finding;
     const approvers = [approval.approvers].flat().join(', ');
-    return [effects, `Requested by ${requester}: ${reason}`, `Approved by ${approvers}`, response].flat();
+    return [
+      effects,
+      `Requested by ${requester}: ${reason}`,
+      `Approved by ${approvers}`,
+      finding,
+      response,
+    ].flat();
   }
   const facts = [
     ...[resources].flat().map(String),
