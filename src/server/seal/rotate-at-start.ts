@@ -19,6 +19,7 @@ import { scheduleRenewal } from './renewal.ts';
 import type { SealRotationParts } from './rotation.ts';
 import { hsmFamilies, replaceKeys } from './rotation.ts';
 import { getRotationRecord, recordRotation } from './rotation-record.ts';
+import { endStolenSeal } from './stolen.ts';
 
 export interface RotatingNode {
   readonly postgres: PostgresStore;
@@ -144,6 +145,7 @@ export async function rotateSeal(
     const time = front.clock.now();
     await recordRotation(rows, authenticator, sealGeneration, { families: await hsmFamilies(rows), time });
     await scheduleRenewal(rows, Generation, time);
+    await endStolenSeal(rows, front.clock.now());
     await front.dropSealedRows(rows);
   }
   await front.stopLeading();

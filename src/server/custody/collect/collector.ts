@@ -60,6 +60,8 @@ import { findRelated, type Related } from './related.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import type { TheftParts } from './stolen.ts';
+import { theftFacts } from './theft.ts';
 import { stolenPlaceFacts } from './thief.ts';
 
 export interface Collected {
@@ -114,6 +116,11 @@ export class Collector {
   }
   get disks(): Disks {
     return this.#common.disks;
+  }
+  /** Undefined unless the operator has reported a theft. */
+  get theft(): TheftParts | undefined {
+    const { stolen, disks } = this.#common;
+    return stolen && { stolen, disks, rows: this.#sources.rows };
   }
   get custodianContext(): CustodianContext {
     return this.#common;
@@ -182,9 +189,10 @@ export class Collector {
       ),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
+    const allAccounts = [...accounts, ...[...others].map((id) => this.#otherAccount(id))];
     const secrets = findSecrets({
       keys,
-      accounts: [...accounts, ...[...others].map((id) => this.#otherAccount(id))],
+      accounts: allAccounts,
       holdings,
       domainKeys,
       sessionKeysSince: this.#sources.sessionKeysSince(),
@@ -234,6 +242,9 @@ export class Collector {
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
       ...formerFacts(accessPeriods, facts),
+      ...(this.theft
+        ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts })
+        : []),
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];
