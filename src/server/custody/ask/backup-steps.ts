@@ -66,7 +66,9 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
 
 /** Returns when a backup's retention removes what it could copy until `lastStored`, if it ever does. */
 export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
-  backup.kind === 'repository' && hasRetention(backup) && !isOverdue(backup, now) ? expiryOf(backup, lastStored) : undefined;
+  backup.kind === 'repository' && hasRetention(backup) && !isOverdue(backup, now)
+    ? expiryOf(backup, lastStored)
+    : undefined;
 
 /** A state stays until the next daily snapshot is older than the retention. */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
