@@ -11,7 +11,7 @@
  * `moveTo` encrypts the data again under a new key.
  */
 
-import { quoteForShell } from '../../../base/text/printable.ts';
+import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
 import { COMMAND, credentialName, FRONT, SECRETS_FOLDER, SESSION_KEY } from '../../../custody/names.ts';
@@ -28,6 +28,7 @@ import { type Way, wayNamed, ways } from '../suppose/ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
 import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
+import { quorumAdvice } from './quorum-advice.ts';
 import { closeSeal } from './seal-remedy.ts';
 
 export interface Remedy {
@@ -49,10 +50,6 @@ export interface Situation {
 }
 
 const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
-
-/** Tenants choose names and Sids, so every value in a command is quoted. */
-const sh = (text: TemplateStringsArray, ...values: readonly (string | readonly string[])[]): string =>
-  String.raw(text, ...values.map((value) => [value].flat().map(quoteForShell).join(' ')));
 
 const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
   facts.filter((fact) => !isGone(fact));
@@ -161,6 +158,16 @@ function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
       changeFacts: (all) => [...all, ...withBasis(assumed('the question'), { fact: 'tls', process: FRONT })],
     },
   ];
+}
+
+/** Returns the remedy after which no one user or administrator of the HSMs can export the key. */
+export function requireQuorum({ collected }: Situation): readonly Remedy[] {
+  const advice = quorumAdvice(collected);
+  const changeSubject = (found: FoundSubject) => ({
+    ...found,
+    supposed: { ...found.supposed, hasQuorum: true },
+  });
+  return advice ? [{ ...advice, changeSubject }] : [];
 }
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {

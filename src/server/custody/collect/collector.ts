@@ -47,6 +47,7 @@ import { objectKeyFacts } from './earlier-keys.ts';
 import { type AccessPeriod, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
+import { withDeclaredKeepers } from './hsm-quorum.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
 import { EVERY_CREDENTIAL, isUsable, useFacts } from './key-use.ts';
 import { machineFacts } from './machine.ts';
@@ -59,6 +60,8 @@ import { findRelated, type Related } from './related.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import type { TheftParts } from './stolen.ts';
+import { theftFacts } from './theft.ts';
 import { stolenPlaceFacts } from './thief.ts';
 
 export interface Collected {
@@ -113,6 +116,11 @@ export class Collector {
   }
   get disks(): Disks {
     return this.#common.disks;
+  }
+  /** Undefined unless the operator has reported a theft. */
+  get theft(): TheftParts | undefined {
+    const { stolen, disks } = this.#common;
+    return stolen && { stolen, disks, rows: this.#sources.rows };
   }
   get custodianContext(): CustodianContext {
     return this.#common;
@@ -181,9 +189,10 @@ export class Collector {
       ),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
+    const allAccounts = [...accounts, ...[...others].map((id) => this.#otherAccount(id))];
     const secrets = findSecrets({
       keys,
-      accounts: [...accounts, ...[...others].map((id) => this.#otherAccount(id))],
+      accounts: allAccounts,
       holdings,
       domainKeys,
       sessionKeysSince: this.#sources.sessionKeysSince(),
@@ -233,6 +242,9 @@ export class Collector {
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
       ...formerFacts(accessPeriods, facts),
+      ...(this.theft
+        ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts })
+        : []),
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];
@@ -321,7 +333,13 @@ export class Collector {
             hsmExports.set(name.lineage, arrivedIn(keys, lineageExports));
             if (clusters !== undefined) known.add(name.lineage);
           }
-          holdings.push(...(clusters ?? []).map((cluster) => ({ key, material, cluster })));
+          holdings.push(
+            ...withDeclaredKeepers(clusters ?? [], this.#common.people).map((cluster) => ({
+              key,
+              material,
+              cluster,
+            })),
+          );
         }
     return { holdings, known, hsmExports };
   }

@@ -17,7 +17,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import { cloudHsmService, ReportReadings } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -78,13 +78,14 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     now,
     machine,
     copied: () => copiedHsmBackups(rows, data),
-    serverBackups: () => knownBackups(rows, data),
+    serverBackups: () => knownBackups(rows, settings),
     otherMachine: settings.hsmHost?.host,
     moreMachines: settings.hsmHosts.map(({ address }) => address.host),
     isOtherHere: (id) =>
       cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
     isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
+    weakenQuorum: (cluster) => weakenQuorum(cluster, cloudHsm.host),
     recordExports: (cluster) => readings.read(cluster),
   };
   const all: FrontSources['all'] = {
@@ -97,7 +98,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     },
     declarations: () => declarationsIn(rows),
     declarationsEntries: audit.declarations,
-    backups: () => knownBackups(rows, data),
+    backups: () => knownBackups(rows, settings),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,

@@ -17,6 +17,7 @@ import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../database/rows-contract.ts';
 import type { Table } from '../../database/table.ts';
 import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys.ts';
+import { accountTable } from '../accounts.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { claimsBytes, type KeyedClaims } from '../session.ts';
 import { findKeySigner, findSessionSigner, type Signer } from '../signer.ts';
@@ -140,11 +141,13 @@ export class SigningKeys {
     return made;
   }
 
-  /** Returns the cached key of a session, or undefined if it is missing or its role or user has changed. */
+  /** Returns the cached key of a session, unless its account, role or user has changed. */
   cachedSession(credential: Credential, token: string): SigningKey | undefined {
     const known = this.#sessions.get(`${credential.text} ${token}`);
-    const source = known?.caller.session?.source ?? '';
-    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known?.userMac;
+    if (known === undefined || this.#rows.peek(accountTable, known.caller.account)?.mac !== known.accountMac)
+      return undefined;
+    const source = known.caller.session?.source ?? '';
+    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known.userMac;
     return isSame ? known : undefined;
   }
 
