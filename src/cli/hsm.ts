@@ -33,7 +33,9 @@ import { registerSharing } from './hsm/key/sharing.ts';
 import { registerUnwrap } from './hsm/key/unwrap.ts';
 import { registerWrap } from './hsm/key/wrap.ts';
 import { registerMachines } from './hsm/machine.ts';
-import { registerApprove } from './hsm/member/approve.ts';
+import { registerApprove as registerMemberApprove } from './hsm/member/approve.ts';
+import { registerApprove } from './hsm/quorum/approve.ts';
+import { registerQuorum } from './hsm/quorum/set.ts';
 import { registerList as registerMemberList } from './hsm/member/list.ts';
 import { registerMode } from './hsm/mode.ts';
 import { registerPkcs11 } from './hsm/pkcs11.ts';
@@ -78,6 +80,8 @@ export function registerHsm(program: Command): void {
   registerGiveUp(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
+  registerQuorum(hsm);
+  registerApprove(hsm);
   const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');
   registerDeviceCheck(device);
   registerDeviceLogin(device);
@@ -109,7 +113,7 @@ function registerUsers(user: Command): void {
 
 function registerMembers(member: Command): void {
   registerMemberList(member);
-  registerApprove(member);
+  registerMemberApprove(member);
 }
 
 function registerKeys(key: Command): void {

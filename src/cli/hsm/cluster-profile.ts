@@ -22,6 +22,8 @@ export interface ClusterProfile {
   /** Absolute paths. The files are missing while the user keeps them elsewhere. */
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
+  /** The address of the HSM that holds the user's latest request for approval. It is tried first. */
+  readonly preferredHsm?: string;
   /** Set from before the activation until the unlock code is stored. */
   readonly isActivating?: boolean;
 }

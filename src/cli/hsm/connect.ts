@@ -6,13 +6,15 @@ import { IS_LOCKED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
+import { approvalNeeded } from './quorum/approval-needed.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
 import { checkPins } from './cluster-key/pins.ts';
-import { rememberHsm } from './cluster-profile.ts';
+import { readClusterProfile, rememberHsm, updateClusterProfile } from './cluster-profile.ts';
 import { readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 
 export interface ConnectedHsm {
   readonly connection: HsmConnection;
+  readonly target: Target;
   /** For messages: its id and address. */
   readonly where: string;
 }
@@ -33,7 +35,7 @@ export async function connectToHsm(
       await checkPins(connection.peer, address, selection);
       await rememberHsm(clusterId, trust.anchor, address);
     }
-    return { connection, where: hsmId === '' ? address : `${hsmId} (${address})` };
+    return { connection, target, where: hsmId === '' ? address : `${hsmId} (${address})` };
   } catch (error) {
     connection?.close();
     throw adviseOnError(error, address);
@@ -67,7 +69,7 @@ export async function withAnyHsm<T>(
 
 async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
   const failures: Failure[] = [];
-  for (const target of await targetsOf(selection)) {
+  for (const target of await preferredFirst(selection)) {
     try {
       return await connectToHsm(target, selection, false);
     } catch (error) {
@@ -82,20 +84,43 @@ async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
   );
 }
 
+/** An approval exists only in the HSM that refused the request, so the repeated command must reach that one. */
+async function preferredFirst(selection: Selection): Promise<readonly Target[]> {
+  const targets = await targetsOf(selection);
+  if (selection.clusterId === undefined) return targets;
+  const profile = await readClusterProfile(selection.clusterId).catch(() => undefined);
+  const isPreferred = ({ address }: Target): boolean => addressText(address) === profile?.preferredHsm;
+  return [...targets.filter(isPreferred), ...targets.filter((target) => !isPreferred(target))];
+}
+
+/** Runs `work` on one HSM, which must be unlocked. */
+export const withHsmAt = async <T>(
+  target: Target,
+  selection: Selection,
+  work: (hsm: ConnectedHsm) => Promise<T>,
+): Promise<T> => withHsm(await connectToHsm(target, selection, false), work);
+
 /** Whether the HSM is down, locked or expired, so that a later attempt may succeed. */
 export const isTemporary = ({ cause }: Failure): boolean =>
   cause instanceof HsmError &&
   (cause.code === 'unavailable' || [IS_LOCKED, NOT_VALID_NOW].includes(cause.message));
 
 /** Runs `work` on every selected HSM in turn, also on locked ones, and continues after a failure. */
-export async function withEachHsm<T>(
+export const withEachHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
+  forEachTarget(selection, async (target) => withHsm(await connectToHsm(target, selection, true), work));
+
+/** Like `withEachHsm`, but a locked HSM is a failure. It cannot prove its identity, so it gets no password. */
+export const withEachUnlockedHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
+  forEachTarget(selection, (target) => withHsmAt(target, selection, work));
+
+async function forEachTarget<T>(
   selection: Selection,
-  work: (hsm: ConnectedHsm) => Promise<T>,
+  work: (target: Target) => Promise<T>,
 ): Promise<{ readonly done: readonly T[]; readonly failures: readonly Failure[] }> {
   const [done, failures]: [T[], Failure[]] = [[], []];
   for (const target of await targetsOf(selection)) {
     try {
-      done.push(await withHsm(await connectToHsm(target, selection, true), work));
+      done.push(await work(target));
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       failures.push(error);
@@ -108,11 +133,19 @@ async function withHsm<T>(hsm: ConnectedHsm, work: (hsm: ConnectedHsm) => Promis
   try {
     return await work(hsm);
   } catch (error) {
-    throw await addStateAdvice(error, hsm);
+    if (!(error instanceof HsmError && error.code === 'needs-approval')) throw await addStateAdvice(error, hsm);
+    await preferHsm(hsm);
+    throw approvalNeeded(error, addressText(hsm.target.address));
   } finally {
     hsm.connection.close();
   }
 }
+
+/** Without a writable profile, the order of the HSMs decides, which changes only if one comes or goes. */
+const preferHsm = ({ connection, target }: ConnectedHsm): Promise<void> =>
+  updateClusterProfile(connection.peer.clusterId, { preferredHsm: addressText(target.address) }).catch(
+    () => undefined,
+  );
 
 /** Like `adviseOnError`, but first queries the HSM's state if that caused the error. */
 export async function addStateAdvice(error: unknown, { connection, where }: ConnectedHsm): Promise<unknown> {

@@ -20,7 +20,7 @@ import {
 import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
 import { parseAddress, type Selection } from '../hsm/selection.ts';
 import { quoteForShell } from '../output.ts';
-import { allPages, poll } from '../task.ts';
+import { allPages, poll, showStep } from '../task.ts';
 import type { AdminOptions } from './options.ts';
 
 export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
@@ -144,6 +144,7 @@ function savedPassword(
  * connects.
  */
 export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
+  showStep('Setting the password with which KMS logs in to the HSMs');
   const login = { user: 'kmsuser', password: randomPassword() };
   const { users } = await connection.call('listUsers', {});
   if (users.some(({ user }) => user === login.user)) await connection.call('changePassword', login);

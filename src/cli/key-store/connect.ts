@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
+import { hasQuorum } from '../hsm/quorum/state.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AsAdmin, adminSessions, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
@@ -29,20 +30,29 @@ export function registerConnect(keyStore: Command): void {
   });
 }
 
-/** Gives `kmsuser` a new password, passes that to KMS, and waits until the store is connected. */
+/** Connects the store, unless it is connected. */
 export async function connectStore(
   api: ApiClient,
   name: string,
   asAdmin: AsAdmin,
 ): Promise<DescribedKeyStore> {
   const before = await settledStore(api, name);
-  if (before.ConnectionState === 'CONNECTED') return before;
-  const { CustomKeyStoreId } = before;
+  return before.ConnectionState === 'CONNECTED' ? before : reconnectStore(api, before, asAdmin);
+}
+
+/** Gives `kmsuser` a new password, passes that to KMS, and waits until the store is connected. */
+export async function reconnectStore(
+  api: ApiClient,
+  before: DescribedKeyStore,
+  asAdmin: AsAdmin,
+): Promise<DescribedKeyStore> {
+  const { CustomKeyStoreId, CustomKeyStoreName: name } = before;
+  // KMS takes a password only while it is disconnected. The login comes first, in case that is refused.
   const KeyStorePassword = await asAdmin(async (session) => {
-    // A failed store must be disconnected first. The login comes before that, in case the password is wrong.
+    // A quorum may take hours to approve the new password, and a working store must not be down meanwhile.
+    const approved = (await hasQuorum(session.connection)) ? await resetKmsUser(session) : undefined;
     await disconnectStore(api, before);
-    showStep('Setting the password with which KMS logs in to the HSMs');
-    return resetKmsUser(session);
+    return approved ?? resetKmsUser(session);
   });
   showStep('Connecting the key store');
   await api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });

@@ -13,7 +13,6 @@ import { checkBackup, checkBackupHeader, clusterOfBackup } from '../../keys/hsm/
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
-import { ADMIN } from '../hsm/cluster-profile.ts';
 import { allPages } from '../task.ts';
 import type { ClusterSecrets } from './secrets.ts';
 
@@ -64,7 +63,8 @@ export async function openNewestBackup(
   const source = `the server's backup of ${new Date(image.Created).toISOString()}`;
   if (image.Target === 'recovery-key')
     return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, keys);
-  explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), secrets.unlockCode));
+  const code = await secrets.unlockCode();
+  explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), code));
   const { trustAnchor } = secrets;
   return { id: image.BackupId, source, blob: undefined, trustAnchor, keys, missingKeys: NewerKeyIds };
 }
@@ -127,18 +127,19 @@ async function openWhole(
   keys: readonly string[],
 ): Promise<OpenedBackup> {
   const { source, blob } = found;
+  const code = await secrets.unlockCode();
   const backup = explainingErrors(source, clusterId, () => {
     const named = clusterOfBackup(blob);
     if (named !== clusterId) throw new Failure(`${source} is a backup of ${named}, not of ${clusterId}.`);
-    return checkBackup(blob, secrets.unlockCode);
+    return checkBackup(blob, code);
   });
   // After a renewal, the secrets may still have the first CA.
   const isKnown =
     backup.trustAnchor.trim() === secrets.trustAnchor.trim() ||
     isIssuedBy(backup.clusterCertificate, secrets.trustAnchor);
   if (!isKnown) throw new Failure(`customerCA.crt is not the CA of ${clusterId} in ${source}.`);
-  if (!(await backup.hasPassword(ADMIN, await secrets.password())))
-    throw new Failure(`The password is not the one that ${ADMIN} of ${clusterId} has in ${source}.`);
+  if (!(await backup.hasPassword(secrets.user, await secrets.password())))
+    throw new Failure(`The password is not the one that ${secrets.user} of ${clusterId} has in ${source}.`);
   const labels = new Set(backup.keys.flatMap(({ label, owner }) => (owner === 'kmsuser' ? label : [])));
   return {
     ...found,

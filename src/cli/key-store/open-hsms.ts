@@ -27,7 +27,8 @@ export interface Opening {
   readonly data: string;
   /** See `trustedAddress`. */
   readonly hsmsOn: string | undefined;
-  readonly code: string;
+  /** Returns the unlock code. It is called only if an HSM is locked. */
+  code(): Promise<string>;
   readonly asAdmin: AsAdmin;
 }
 
@@ -40,11 +41,16 @@ export async function openHsms(opening: Opening): Promise<void> {
   const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
     const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
     const waiting = Hsms.filter(({ State }) => State !== 'ACTIVE');
+    const joining: cloudhsm.Hsm[] = [];
     for (const hsm of waiting) {
-      const id = hsm.HsmId ?? '';
       const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
       if (state === 'locked') await unlockHsm(hsm, opening);
-      if (state !== 'joining' || waiting.length === Hsms.length || approved.has(id)) continue;
+      if (state === 'joining') joining.push(hsm);
+    }
+    // Approvals come last, so that a quorum's refusal leaves no HSM locked.
+    for (const hsm of joining) {
+      const id = hsm.HsmId ?? '';
+      if (waiting.length === Hsms.length || approved.has(id)) continue;
       await approveHsm(hsm, opening);
       approved.add(id);
     }
@@ -83,6 +89,7 @@ async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
  * an HSM's store.
  */
 async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
+  const unlockCode = await code();
   const address = reportedAddress(hsm, hsmsOn);
   const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
   const connection = await connectToHsm({ address }, selection, true).then(
@@ -94,7 +101,7 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: O
   );
   showStep(`Unlocking ${hsm.HsmId}`);
   try {
-    await unlock(connection, code, { seen: await lastSeenGeneration(connection.peer.hsmId) });
+    await unlock(connection, unlockCode, { seen: await lastSeenGeneration(connection.peer.hsmId) });
   } catch (error) {
     if (error instanceof HsmError && error.code === 'wrong-credential')
       throw new Failure(`The unlock code is not the one that opens ${hsm.HsmId} of ${clusterId}.`);

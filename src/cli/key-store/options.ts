@@ -9,6 +9,9 @@ import { addMachineOptions } from './machine-options.ts';
 
 const PASSWORD_HELP = `the administrator’s password, or - for a line of standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
 
+/** For commands that take the other secrets from a folder. */
+export const USER_HELP = `an administrator of the HSMs (default: ${ADMIN})`;
+
 export const addAdminOptions = optionGroup((command) =>
   command
     .option('--user <name>', 'an administrator of the HSMs', ADMIN)

@@ -17,13 +17,13 @@ import { commandLine, withTarget } from '../command-line.ts';
 import { confirm } from '../confirm.ts';
 import { Failure } from '../failure.ts';
 import {
-  ADMIN,
   anchorPath,
   existingFile,
   readClusterProfile,
   requireClusterId,
   saveClusterProfile,
 } from '../hsm/cluster-profile.ts';
+import { ApprovalNeeded } from '../hsm/quorum/approval-needed.ts';
 import { withSession } from '../hsm/login.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { parseAddress } from '../hsm/selection.ts';
@@ -33,13 +33,14 @@ import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../task.ts';
 import { readState, writePrivateFile, writeState } from '../user-state.ts';
 import { type AsAdmin, describeCluster, requireProfile, selectHsms } from './cluster.ts';
-import { connectStore } from './connect.ts';
+import { reconnectStore } from './connect.ts';
 import { addMachineOptions, type MachineOptions } from './machine-options.ts';
 import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
 import { type Opening, openHsms } from './open-hsms.ts';
 import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
 import { locateThisMachine } from './secrets-location.ts';
-import { disconnectStore, listStores, requireStore } from './store.ts';
+import { USER_HELP } from './options.ts';
+import { listStores, requireStore } from './store.ts';
 
 export interface RestorePlan {
   readonly api: ApiClient;
@@ -62,6 +63,7 @@ interface Progress {
 export const addBackupOptions = optionGroup((command) =>
   command
     .option('--secrets <folder>', SECRETS_HELP, parsePath)
+    .option('--user <name>', USER_HELP)
     .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
 );
 
@@ -70,7 +72,8 @@ function defineCommand(keyStore: Command) {
     .command('restore')
     .argument('<name>', 'the name of the key store, or the id of a cluster')
     .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
-    .option('--secrets <folder>', SECRETS_HELP, parsePath);
+    .option('--secrets <folder>', SECRETS_HELP, parsePath)
+    .option('--user <name>', USER_HELP);
   return addTaskOptions(addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys'));
 }
 
@@ -111,12 +114,12 @@ export async function planRestore(
   api: ApiClient,
   clusterId: string,
   lost: readonly string[],
-  { secrets: folder, from }: Pick<RestoreOptions, 'secrets' | 'from'>,
+  { secrets: folder, from, user }: Pick<RestoreOptions, 'secrets' | 'from' | 'user'>,
 ): Promise<RestorePlan> {
   const cluster = await describeCluster(api, requireClusterId(clusterId));
   if (!isActivated(cluster))
     throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
-  const secrets = await readClusterSecrets(folder ?? (await usualSecretsFolder(clusterId)), clusterId);
+  const secrets = await readClusterSecrets(folder ?? (await usualSecretsFolder(clusterId)), clusterId, user);
   const hasHsm = cluster.Hsms?.some(({ HsmId = '' }) => !lost.includes(HsmId));
   const backup = hasHsm ? undefined : await openNewestBackup(api, clusterId, secrets, from);
   const certificate = cluster.Certificates?.ClusterCertificate ?? '';
@@ -154,7 +157,7 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     await writeState(progressFile, progress);
     const asAdmin: AsAdmin = async (work) => {
       const selection = await selectHsms(api, await requireProfile(clusterId), options.data);
-      return withSession(selection, { user: ADMIN, password: await secrets.password() }, work);
+      return withSession(selection, { user: secrets.user, password: await secrets.password() }, work);
     };
     const opening = {
       api,
@@ -167,19 +170,34 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     await saveProfile(plan, name, options.hsmsOn);
     if (backup !== undefined) await restoreFirstHsm(plan, backup, options.zones);
     const isLocal = await recordSecrets(plan, options);
-    await openHsms(opening);
-    if (name !== undefined && progress.reconnects) {
-      // The login comes first, so that a wrong password leaves the store as it is.
-      await asAdmin(async () => disconnectStore(api, await requireStore(api, name)));
-      await connectStore(api, name, asAdmin);
-    }
-    await addHsms(opening, progress.hsms);
+    const reconnect = async (): Promise<void> => {
+      if (name !== undefined && progress.reconnects)
+        await reconnectStore(api, await requireStore(api, name), asAdmin);
+    };
+    await runTogether([() => openHsms(opening), reconnect, () => addHsms(opening, progress.hsms)]);
     await saveProfile(plan, name, options.hsmsOn);
     await rm(progressFile, { force: true });
     return [await outcomeText(api, clusterId, name), ...(isLocal ? [secretsText(api, clusterId)] : [])].join(
       '\n',
     );
   });
+
+/**
+ * Runs the steps in turn, and continues after one that needs approval, so that the administrators can approve
+ * all requests in one round. Then rejects with ApprovalNeeded if there were any.
+ */
+async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<void> {
+  const refusals = new Set<string>();
+  for (const step of steps) {
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof ApprovalNeeded)) throw error;
+      refusals.add(error.message);
+    }
+  }
+  if (refusals.size > 0) throw new ApprovalNeeded([...refusals].join('\n'));
+}
 
 /**
  * A backup may have an earlier password of KMS, and a lost HSM still has the present one. A store that its

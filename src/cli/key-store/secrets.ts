@@ -9,8 +9,10 @@ import { type RecoveryKey, recoveryKeysIn } from '../hsm/recovery-key.ts';
 import { readSecret } from '../hsm/secrets.ts';
 
 export interface ClusterSecrets {
-  readonly unlockCode: string;
-  /** Asks for the password if its file is missing, and only once. */
+  /** The administrator whose password this is. */
+  readonly user: string;
+  /** Each asks for its secret if the file is missing, and only once. Different people may keep the two. */
+  unlockCode(): Promise<string>;
   password(): Promise<string>;
   /** Undefined if the secret was entered, or came from the environment. */
   readonly unlockCodeFile: string | undefined;
@@ -32,8 +34,8 @@ export function secretsFolderOf(given: string, clusterId: string): string | unde
   return !isOfAnother && existsSync(join(given, 'customerCA.crt')) ? given : undefined;
 }
 
-/** Asks for a secret whose file is missing. Rejects with a Failure. */
-export async function readClusterSecrets(given: string, clusterId: string): Promise<ClusterSecrets> {
+/** The folder has only the password of `admin`. Rejects with a Failure. */
+export async function readClusterSecrets(given: string, clusterId: string, user: string = ADMIN): Promise<ClusterSecrets> {
   const folder = secretsFolderOf(given, clusterId) ?? join(given, clusterId);
   const trustAnchor =
     (await readFileIfExists(anchorPath(clusterId))) ??
@@ -44,14 +46,16 @@ export async function readClusterSecrets(given: string, clusterId: string): Prom
       EXIT_USAGE,
     );
   const unlockCodeFile = existingFile(join(folder, 'unlock-code.txt'));
-  const passwordFile = existingFile(join(folder, 'admin-password.txt'));
+  const passwordFile = user === ADMIN ? existingFile(join(folder, 'admin-password.txt')) : undefined;
   const read = (name: string, file: string | undefined, variable: string, question: string) =>
     readSecret({ name, option: '--secrets', file, variable, question, twice: false });
+  let unlockCode: Promise<string> | undefined;
   let password: Promise<string> | undefined;
   const shared = basename(folder) === clusterId ? await recoveryKeysIn(dirname(folder)) : [];
   return {
-    unlockCode: await read('unlock code', unlockCodeFile, HSM_UNLOCK_CODE, `Unlock code of ${clusterId}`),
-    password: () => (password ??= read('password', passwordFile, HSM_PASSWORD, `Password of ${ADMIN}`)),
+    user,
+    unlockCode: () => (unlockCode ??= read('unlock code', unlockCodeFile, HSM_UNLOCK_CODE, `Unlock code of ${clusterId}`)),
+    password: () => (password ??= read('password', passwordFile, HSM_PASSWORD, `Password of ${user}`)),
     unlockCodeFile,
     passwordFile,
     trustAnchor,

@@ -49,7 +49,7 @@ test('the tour gives the documented results, and leaves only an HTML page', {
   );
   assert.match(
     stdout,
-    /tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
+    /The HSM stops her.*tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
   );
   assert.ok(stdout.split('\n').length <= 60, stdout);
   assert.doesNotMatch(stdout, /Exception|Error/);

@@ -9,6 +9,8 @@ import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
+import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
+import { step } from '../screen.ts';
 import { keyUsages, wrapMechanisms } from '../../../src/keys/hsm/protocol/values.ts';
 import { type Arrangement, BUCKET } from '../arrangement.ts';
 import { lockholm } from '../server.ts';
@@ -75,7 +77,7 @@ export async function inKeyStore(parts: Parts, storeId: string, way: WayId): Pro
 
 /**
  * Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept
- * (docs/use/hsm-to-kms.md).
+ * (docs/use/hsm-to-kms.md). The cluster has a quorum, which stops the first attempt.
  */
 export async function exported(
   parts: Parts,
@@ -87,6 +89,7 @@ export async function exported(
   const wrapping = await wrappingKeyFor(kms, arn, 'RSA_AES_KEY_WRAP_SHA_256');
   const password = newPassword();
   await cluster.createUser('alice', password);
+  const approve = await cluster.setQuorum();
   const { wrapped, receipt } = await cluster.asUser('alice', password, async (alice) => {
     const made = await alice.call('generateKey', {
       label: 'master',
@@ -94,11 +97,16 @@ export async function exported(
       extractable: true,
     });
     const under = await alice.call('importPublicKey', { label: 'kms', publicKey: wrapping.publicKey });
-    const out = await alice.call('wrapKey', {
+    const wrap = () => alice.call('wrapKey', {
       handle: made.key.handle,
       wrappingHandle: under.key.handle,
       mechanism: wrapMechanisms.indexOf(wrapping.algorithm),
     });
+    const requestId = await wrap().then(() => undefined, requestIdOf);
+    if (requestId === undefined) throw new Error('the quorum did not stop the export');
+    step('to save money, your engineer exports a key to KMS. The HSM stops her, until two administrators approve');
+    await approve(requestId);
+    const out = await wrap();
     return { wrapped: Buffer.from(out.wrapped), receipt: Buffer.from(out.receipt) };
   });
   const path = join(folder, 'master.receipt');

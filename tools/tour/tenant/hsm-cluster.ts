@@ -90,6 +90,22 @@ export class TenantCluster {
     await this.asAdmin((admin) => admin.call('createUser', { user, role, password }));
   }
 
+  /** Adds two administrators, and requires two of the three. Returns a function with which they approve. */
+  async setQuorum(): Promise<(requestId: string) => Promise<void>> {
+    const officers = new Map(['bob', 'carol'].map((user) => [user, newPassword()]));
+    for (const [user, password] of officers) {
+      const first = newPassword();
+      const role = userRoles.indexOf('admin');
+      await this.asAdmin((admin) => admin.call('createUser', { user, role, password: first }));
+      await this.asUser(user, first, (officer) => officer.call('changePassword', { user, password }));
+    }
+    await this.asAdmin((admin) => admin.call('setQuorum', { size: 2 }));
+    return async (id) => {
+      for (const [user, password] of officers)
+        await this.asUser(user, password, (officer) => officer.call('approveRequest', { id }));
+    };
+  }
+
   asAdmin = <T>(work: (admin: HsmConnection) => Promise<T>): Promise<T> =>
     this.asUser(ADMIN, this.adminPassword, work);
 

@@ -19,13 +19,24 @@ import { type KeyInfo, keyReference } from './describe.ts';
 import type { ExportOptions } from './export-options.ts';
 import { findOne, hasAttribute } from './key-filter.ts';
 
-/** Bytes are in base64, and `validTo` is the token's expiry in ms since the epoch. */
-interface WrappedKey {
+/** KMS's parameters for one import. Bytes are in base64, and `validTo` is in ms since the epoch. */
+interface ImportParameters {
+  readonly publicKey: string;
   readonly token: string;
-  readonly wrapped: string;
-  readonly receipt: string;
   readonly validTo: number;
 }
+
+/** In base64. */
+interface WrappedKey {
+  readonly wrapped: string;
+  readonly receipt: string;
+}
+
+/** What an earlier run has saved. */
+type Progress = ImportParameters | (ImportParameters & WrappedKey);
+
+/** A key is not wrapped for a token that could expire before the import. */
+const TOKEN_MARGIN_MS = 10 * 60_000;
 
 export async function exportToKms(alias: string, options: ExportOptions): Promise<void> {
   const api = await ApiClient.open(options);
@@ -104,40 +115,46 @@ async function transfer(
 ): Promise<void> {
   const file = statePath('tasks', `export-${hash('sha256', key.KeyId)}.json`);
   if (key.KeyState === 'PendingImport') {
-    const saved = await readState<WrappedKey>(file);
-    const { token, wrapped, receipt } =
-      saved && saved.validTo > Date.now() ? saved : await wrap(api, hsm, handle, key, file);
+    const progress = await resumeOrStart(api, key, file);
+    const { wrapped, receipt } = 'wrapped' in progress ? progress : await wrap(hsm, handle, progress, file);
     await submitReceipt(data, hsm, key, receipt);
-    await importMaterial(api, key, Buffer.from(token, 'base64'), Buffer.from(wrapped, 'base64'));
+    await importMaterial(api, key, Buffer.from(progress.token, 'base64'), Buffer.from(wrapped, 'base64'));
   } else printNotice('The KMS key already has material, so nothing was exported or compared with it.');
   await rm(file, { force: true });
 }
 
+/** A quorum approves one recipient, so the wrapping key is saved before the HSM is asked. */
+async function resumeOrStart(api: ApiClient, key: Key, file: string): Promise<Progress> {
+  const saved = await readState<Progress>(file);
+  if (saved && saved.validTo > Date.now() + ('wrapped' in saved ? 0 : TOKEN_MARGIN_MS)) return saved;
+  const { publicKey, token, validTo } = await importParameters(api, key);
+  const parameters = { publicKey: base64(publicKey), token: base64(token), validTo };
+  await writeState(file, parameters);
+  return parameters;
+}
+
 async function wrap(
-  api: ApiClient,
   { connection }: HsmSession,
   handle: string,
-  key: Key,
+  parameters: ImportParameters,
   file: string,
 ): Promise<WrappedKey> {
-  const { publicKey, token, validTo } = await importParameters(api, key);
-  showStep('Wrapping the key in the HSM');
-  const wrappingHandle = (await connection.call('importPublicKey', { label: 'export-to-kms', publicKey })).key
-    .handle;
-  const made = await connection.call('wrapKey', {
-    handle,
-    wrappingHandle,
-    mechanism: wrapMechanisms.indexOf(WRAPPING),
-  });
-  const saved = {
-    token: base64(token),
-    wrapped: base64(made.wrapped),
-    receipt: base64(made.receipt),
-    validTo,
-  };
-  await writeState(file, saved);
-  await connection.call('deleteKey', { handle: wrappingHandle });
-  return saved;
+  const publicKey = Buffer.from(parameters.publicKey, 'base64');
+  showStep(`Wrapping the key in the HSM, for KMS's public key ${hash('sha256', publicKey)}`);
+  const { key: wrappingKey } = await connection.call('importPublicKey', { label: 'export-to-kms', publicKey });
+  try {
+    const made = await connection.call('wrapKey', {
+      handle,
+      wrappingHandle: wrappingKey.handle,
+      mechanism: wrapMechanisms.indexOf(WRAPPING),
+    });
+    const result = { wrapped: base64(made.wrapped), receipt: base64(made.receipt) };
+    await writeState(file, { ...parameters, ...result });
+    return result;
+  } finally {
+    // A public key that is left behind is harmless, and its error must not hide that of the export.
+    await connection.call('deleteKey', { handle: wrappingKey.handle }).catch(() => undefined);
+  }
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

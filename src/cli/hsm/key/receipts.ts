@@ -31,13 +31,14 @@ export function registerReceipts(key: Command): void {
       data: { receipts: exports },
       text: () =>
         printTable(
-          ['TIME', 'USER', 'BY', 'WRAPPED (SHA-256)', 'UNDER (SHA-256 OF THE PUBLIC KEY)'],
-          exports.map(({ time, user, mechanism, wrapped, wrappingKey, wrappingHandle }) => [
+          ['TIME', 'USER', 'BY', 'WRAPPED (SHA-256)', 'UNDER (SHA-256 OF THE PUBLIC KEY)', 'APPROVED BY'],
+          exports.map(({ time, user, mechanism, wrapped, wrappingKey, wrappingHandle, approvers }) => [
             new Date(time).toISOString(),
             user,
             mechanism,
             wrapped,
             wrappingKey ?? (wrappingHandle === '' ? '-' : `key 0x${wrappingHandle}`),
+            approvers?.join(',') ?? '-',
           ]),
         ),
     };

@@ -2,6 +2,7 @@
 
 import { Option } from 'commander';
 import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { USER_HELP } from '../../key-store/options.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
 
@@ -54,6 +55,7 @@ export const addRecoveryOptions = optionGroup((command) =>
       'with --restore: use the backups in this folder instead of the server’s',
       parsePath,
     )
+    .option('--user <name>', `with --restore: ${USER_HELP}`)
     .option('--yes', 'with --restore: do not ask'),
 );
 

@@ -11,6 +11,8 @@ import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../keys/hsm-host/tenant-machine-id.ts';
 import type { HostFolder } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient } from '../../api-client.ts';
+import { commandLine } from '../../command-line.ts';
+import { ApprovalNeeded } from '../quorum/approval-needed.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import { describeCluster, listClusters } from '../../key-store/cluster.ts';
@@ -67,11 +69,30 @@ export async function planMachineRestore(options: MachineRestoreOptions, { data,
       const texts: string[] = [];
       for (const plan of plans) {
         await storeBackup(plan, data);
-        texts.push(await restoreCluster(plan, given));
+        texts.push(await restoreCluster(plan, given).catch((error) => awaitingApproval(error, plan, given)));
       }
       return texts.join('\n');
     },
   };
+}
+
+/**
+ * Requests are in the memory of the restored HSM, so the host must keep running while they are approved.
+ * Returns how to finish the restore. Any other error is thrown again.
+ */
+function awaitingApproval(
+  error: unknown,
+  { api, clusterId, secrets }: RestorePlan,
+  { restore, hsmsOn }: MachineRestoreOptions & { readonly hsmsOn: string | undefined },
+): string {
+  if (!(error instanceof ApprovalNeeded)) throw error;
+  const flags = ['--secrets', restore, '--user', secrets.user];
+  if (hsmsOn !== undefined) flags.push('--hsms-on', hsmsOn, '--secrets-on', 'hsms');
+  return (
+    `${clusterId} has its keys, but the rest of the restore needs its quorum.\n${error.message}\n` +
+    'Leave this host running, and run this on the same machine instead:\n' +
+    `  ${commandLine(api.target, 'key-store', 'restore', clusterId, ...flags)}`
+  );
 }
 
 /** Returns this machine if an earlier run has added it, and the others that had its zones. */
@@ -119,7 +140,7 @@ async function planClusters(
     const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
     if (secretsFolderOf(options.restore, id) === undefined)
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
-    else plans.push(await planRestore(api, id, gone, { secrets: options.restore, ...(from && { from }) }));
+    else plans.push(await planRestore(api, id, gone, { ...options, secrets: options.restore, ...(from && { from }) }));
   }
   if (plans.length === 0)
     throw new Failure(

@@ -8,6 +8,8 @@ import { type Answer, setAnswerAction } from '../answer.ts';
 import { updateClusterProfile } from '../cluster-profile.ts';
 import { writeNewFile } from '../files.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
+import { stepsAfterReplacement } from '../quorum/code-keeper.ts';
+import { hasQuorum } from '../quorum/state.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
 import { recordSavedCode } from './record-saved.ts';
@@ -30,8 +32,9 @@ export function registerReplace(unlockCode: Command): void {
     const file = options.unlockCodeFile;
     /** The old code is valid until the new one is confirmed, and `keep` stores the new one before that. */
     const run = (keep: (code: string) => unknown = () => undefined) =>
-      withUserSession(options, async ({ connection }) => {
+      withUserSession(options, async ({ connection, user }) => {
         const { clusterId } = connection.peer;
+        const isGuarded = await hasQuorum(connection);
         const { unlockCode: code } = await connection.call('replaceUnlockCode', {});
         await keep(code);
         await connection
@@ -40,26 +43,24 @@ export function registerReplace(unlockCode: Command): void {
             throw new Failure(`${NOT_CONFIRMED} (${error.message}). The new code: ${code}`, undefined, error);
           });
         await updateClusterProfile(clusterId, { unlockCodeFile: file && resolve(file) });
-        return { code, clusterId };
+        const steps = isGuarded ? [stepsAfterReplacement(clusterId, user)] : [];
+        return { code, clusterId, steps };
       });
     if (file !== undefined) {
-      let clusterId = '';
-      await writeNewFile(file, async (write) => {
-        ({ clusterId } = await run((code) => write(`${code}\n`)));
-      });
+      const { clusterId, steps } = await writeNewFile(file, (write) => run((code) => write(`${code}\n`)));
       const advice = await recordSavedCode(options.data, clusterId);
       if (!options.json) print(`${newCode(file)}\n${advice}\n`);
-      return answer({ 'unlock-code-file': file }, await backUpUnderNewCode(options.data, clusterId));
+      return answer({ 'unlock-code-file': file }, await backUpUnderNewCode(options.data, clusterId), steps);
     }
     // Print the code at once, so that it is not lost if the command is interrupted during the backup.
-    const { code, clusterId } = await run((made) => options.json || print(newCode(made)));
-    return answer({ 'unlock-code': code }, await backUpUnderNewCode(options.data, clusterId));
+    const { code, clusterId, steps } = await run((made) => options.json || print(newCode(made)));
+    return answer({ 'unlock-code': code }, await backUpUnderNewCode(options.data, clusterId), steps);
   });
 }
 
 const newCode = (codeOrFile: string): string => `New unlock code: ${codeOrFile}\n`;
 
-const answer = (data: object, { text, ...backup }: NewBackup): Answer => ({
+const answer = (data: object, { text, ...backup }: NewBackup, steps: readonly string[]): Answer => ({
   data: { ...data, ...backup },
-  text: `${KEEP_CODE}\n\n${text}`,
+  text: [KEEP_CODE, text, ...steps].join('\n\n'),
 });

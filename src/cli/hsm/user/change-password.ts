@@ -3,6 +3,7 @@ import { setAnswerAction } from '../answer.ts';
 import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
+import { ownPasswordAdvice } from '../quorum/state.ts';
 import { requireRole, roleOption } from '../roles.ts';
 
 export function registerChangePassword(user: Command): void {
@@ -17,15 +18,16 @@ export function registerChangePassword(user: Command): void {
     const who = await credentials(options);
     const username = options.username ?? who.user;
     const password = await newPassword(options, username);
-    await withSession(options, who, async ({ connection }) => {
+    const advice = await withSession(options, who, async ({ connection }) => {
       await requireRole(connection, username, options.role);
       await connection.call('changePassword', { user: username, password });
       if (username === ADMIN)
         await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
+      return username === who.user ? '' : ownPasswordAdvice(connection, username);
     });
     return {
       data: { username },
-      text: `The password of ${username} is changed on all HSMs; its other sessions ended.`,
+      text: `The password of ${username} is changed on all HSMs; its other sessions ended.${advice}`,
     };
   });
 }

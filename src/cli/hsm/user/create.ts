@@ -3,6 +3,7 @@ import { userRoles } from '../../../keys/hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
+import { ownPasswordAdvice } from '../quorum/state.ts';
 import { assignableRoles } from '../roles.ts';
 
 export function registerCreate(user: Command): void {
@@ -17,9 +18,10 @@ export function registerCreate(user: Command): void {
     const { username, role } = options;
     const who = await credentials(options);
     const password = await newPassword(options, username);
-    await withSession(options, who, ({ connection }) =>
-      connection.call('createUser', { user: username, role: userRoles.indexOf(role), password }),
-    );
-    return { data: { username, role }, text: `${username} was created with the role ${role}.` };
+    const advice = await withSession(options, who, async ({ connection }) => {
+      await connection.call('createUser', { user: username, role: userRoles.indexOf(role), password });
+      return ownPasswordAdvice(connection, username);
+    });
+    return { data: { username, role }, text: `${username} was created with the role ${role}.${advice}` };
   });
 }

@@ -1,0 +1,31 @@
+/**
+ * Leads the user through giving the unlock code to a keeper.
+ *
+ * The code and a backup yield every key without any HSM, so a quorum does not bind a person who has both.
+ * Moving the file is not enough, because the administrator who activated the cluster has seen the code. So it
+ * is replaced on the keeper's machine, and the backups that the former code opens are deleted.
+ */
+import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
+import { changePasswordCommand } from './state.ts';
+
+/** The steps up to the replacement of the code. */
+export const keeperSteps = (clusterId: string): string =>
+  `The unlock code and a backup yield EVERY key, without approval. So the custody report counts the quorum only once
+a keeper alone has the code. Unless you have done this since the quorum last changed:
+  1. Choose a keeper who has no password of the HSMs, no access key of the account, and no access to the machines
+     or their backups.
+  2. On the keeper's machine, an administrator runs this, has it approved, and runs it again:
+       lockholm hsm unlock-code replace --cluster-id ${clusterId} --user NAME
+  3. The keeper stores the new code, and the administrator follows the steps that are printed with it.`;
+
+/** The steps after `user` has replaced the code. */
+export const stepsAfterReplacement = (clusterId: string, user: string): string =>
+  `The cluster has a quorum. If only the keeper has seen this code, continue on another machine:
+  1. Change the password that you typed here:
+       ${changePasswordCommand(user)}
+  2. Record the keeper for the custody report:
+       ${secretsTagCommand(clusterId, 'keeper')}
+  3. Remove unlock-code.txt from the folder of secrets. That code opens the earlier backups until they are gone:
+       lockholm custody ask "HSM user" ${clusterId} --steps
+If an administrator has seen this code, record that instead:
+  ${secretsTagCommand(clusterId, 'elsewhere')}`;

@@ -1,0 +1,130 @@
+/** Words a request that an HSM holds, for the administrators who decide on it. */
+
+import { unpadded } from '../../../base/text/printable.ts';
+import type { KeyShown, PendingRequest } from '../../../keys/hsm/protocol/quorum.ts';
+import { keyReference } from '../key/describe.ts';
+import { EXPORT_GIVES_UP } from '../key/export-warning.ts';
+import { modeDescription } from '../mode.ts';
+
+interface Wording {
+  /** Completes the sentence "USER asks to". */
+  readonly purpose: string;
+  readonly details?: readonly string[];
+  /** What an approval gives up. */
+  readonly risk: string;
+}
+
+/** The requester chooses labels, so they are quoted, and cannot imitate other lines. */
+const quoted = (label: string): string => unpadded(JSON.stringify(label));
+
+/** A copy under a harmless label could otherwise pass for another key. */
+const firstNameText = (firstLabel: string): string =>
+  firstLabel === '' ? 'its first name is NOT KNOWN' : `FIRST NAMED ${quoted(firstLabel)}`;
+
+function keyText({ handle, label, firstLabel, owner, origin }: KeyShown): string {
+  const renamed = firstLabel === label ? '' : `, ${firstNameText(firstLabel)}`;
+  return `${quoted(label)} (${keyReference(handle)}, ${origin}, owned by ${owner}${renamed})`;
+}
+
+/** A key protects what is wrapped under it only if no copy of it can exist outside the HSMs. */
+function wrappingKeyLines(key: KeyShown): readonly string[] {
+  if (key.fingerprint !== '')
+    return [
+      `the public key with the SHA-256 ${key.fingerprint}`,
+      'The HSM cannot tell who has the private key. Get this fingerprint from the intended recipient.',
+    ];
+  const staysInside = key.origin === 'generated' && key.neverExtractable;
+  return [
+    `the key ${keyText(key)}`,
+    staysInside ? 'That key has never been extractable.' : 'That key may have copies outside the HSMs.',
+  ];
+}
+
+function exportWording({ key, mechanism, recipient }: PendingRequest['action'] & { type: 'export' }): Wording {
+  const [who, ...more] = recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient);
+  return {
+    purpose: `export the key ${keyText(key)}`,
+    details: [`Recipient: ${who}`, ...more, ...(recipient === undefined ? [] : [`Mechanism: ${mechanism}`])],
+    risk: EXPORT_GIVES_UP,
+  };
+}
+
+const ONE_PERSON_TWICE =
+  'The requester knows this password, and could then approve under two names. Check that another person takes it over.';
+
+function wordingOf(action: PendingRequest['action']): Wording {
+  switch (action.type) {
+    case 'export':
+      return exportWording(action);
+    case 'trustKey':
+      return {
+        purpose: `${action.trusted ? 'trust' : 'stop trusting'} a wrapping key`,
+        details: wrappingKeyLines(action.key).map((line, i) => (i === 0 ? `Wrapping key: ${line}` : line)),
+        risk: 'Keys that need a trusted key can be exported only under such a key. Each export needs approval too.',
+      };
+    case 'createUser':
+      return {
+        purpose: `create the ${action.role} ${action.user}`,
+        risk: action.role === 'admin' ? ONE_PERSON_TWICE : 'The new user can create keys, and use shared ones.',
+      };
+    case 'deleteUser':
+      return { purpose: `delete the ${action.role} ${action.user}`, risk: 'That user can no longer log in.' };
+    case 'changePassword':
+      return {
+        purpose: `set the password of the ${action.role} ${action.user}`,
+        risk:
+          action.role === 'admin'
+            ? ONE_PERSON_TWICE
+            : `The requester can then use and delete the keys of ${action.user}. An export still needs approval.`,
+      };
+    case 'approveMember':
+      return {
+        purpose: `let ${unpadded(action.hsmId)} into the cluster`,
+        details: [`Identity: ${action.identity}`],
+        risk: 'The holder of this identity gets EVERY key. Compare it with lockholm hsm info on the machine of that HSM.',
+      };
+    case 'setMode':
+      return { purpose: `make the cluster ${action.mode}`, risk: modeDescription[action.mode] };
+    case 'setTamperAnswer':
+      return {
+        purpose: `set the response to an altered store to ${action.answer}`,
+        risk: 'This decides whether an HSM with altered files erases them or halts.',
+      };
+    case 'setQuorum':
+      return action.size === 1
+        ? { purpose: 'turn the quorum off', risk: 'One person can then export keys.' }
+        : {
+            purpose: `set the quorum to ${action.size}`,
+            risk: `Any ${action.size} administrators can then obtain every key.`,
+          };
+    case 'replaceUnlockCode':
+      return {
+        purpose: 'replace the unlock code',
+        risk:
+          'The new code is shown where the requester repeats the command. With a backup, it yields EVERY key, without\n' +
+          'approval. Check that this happens on the machine of its keeper.',
+      };
+    case 'replaceClusterKey':
+      return {
+        purpose: 'replace the key that certifies the HSMs',
+        risk: 'Clients that have pinned the present key must be given the new one.',
+      };
+  }
+}
+
+/** Returns how many administrators must still approve. */
+export const missingApprovals = ({ needed, approvers }: PendingRequest): number =>
+  Math.max(0, needed - approvers.length);
+
+/** Returns who asks for what, what that gives up, and who has approved. */
+export function requestText(request: PendingRequest): string {
+  const { id, user, action, approvers, needed, expires } = request;
+  const { purpose, details = [], risk } = wordingOf(action);
+  const names = approvers.length === 0 ? '' : ` (${approvers.join(', ')})`;
+  return [
+    `Request ${id}: ${user} asks to ${purpose}.`,
+    ...details,
+    ...risk.split('\n'),
+    `Approvals: ${approvers.length} of ${needed}${names}. It expires at ${new Date(expires).toISOString()}.`,
+  ].join('\n  ');
+}

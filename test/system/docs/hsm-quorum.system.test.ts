@@ -1,0 +1,190 @@
+/**
+ * Three administrators, an engineer and a keeper follow docs/use/hsm-quorum.md. Each has a home folder and a
+ * password of their own. The tests run in their order.
+ */
+import assert from 'node:assert/strict';
+import { cp, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import { ApiClient } from '../../../src/cli/api-client.ts';
+import { loadProfile } from '../../../src/cli/api-profile.ts';
+import { temporaryFolder } from '../../server/operator/node.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+import { freeAddress } from '../../support/free-address.ts';
+import { startHsmMachine } from '../../support/hsm-machine.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { startServer } from '../../support/server.ts';
+
+await requirePrograms('bash');
+const folder = await temporaryFolder();
+const path = (...names: string[]) => join(folder.path, ...names);
+const data = path('server');
+const [addAdmins = '', choosePasswords = '', setQuorum = '', exportKey = '', approveExport = '', receipts = '', replaceCode = ''] =
+  shellBlocks('docs/use/hsm-quorum.md');
+
+const envOf = (home: string) => ({
+  ...programEnvironment,
+  HOME: path(home),
+  AWS_CONFIG_FILE: path('aws', 'config'),
+  AWS_SHARED_CREDENTIALS_FILE: path('aws', 'credentials'),
+  AWS_PROFILE: 'shop',
+});
+
+/** What each person types when asked. The first password of `admin` is in a file. */
+const passwords = new Map([
+  ['bob', 'chosen-by-admin'],
+  ['carol', 'chosen-by-admin'],
+  ['alice', 'alice-password'],
+]);
+
+interface Options {
+  /** Default: that of the user whom the command names. */
+  readonly home?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly exitCode?: number;
+}
+
+/** Runs each line as the user that it names, and returns all output. */
+async function run(lines: string, { home, env, exitCode = 0 }: Options = {}): Promise<string> {
+  let output = '';
+  for (const line of lines.trim().split('\n')) {
+    const user = /--user (\w+)/.exec(line)?.[1] ?? 'admin';
+    const password = passwords.get(user);
+    const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${line}`, {
+      cwd: folder.path,
+      env: { ...envOf(home ?? user), ...(password && { LOCKHOLM_HSM_PASSWORD: password }), ...env },
+    });
+    output += stdout + stderr;
+    assert.equal(code, exitCode, `${line}\n${output}`);
+  }
+  return output;
+}
+
+const approvalsIn = (output: string): readonly string[] =>
+  output.match(/lockholm hsm approve \w+ --hsm \S+ --user NAME/g) ?? [];
+
+/** Runs the commands that a refusal has printed. */
+async function approveAs(user: string, refusal: string): Promise<string> {
+  assert.ok(approvalsIn(refusal).length > 0, refusal);
+  return run(approvalsIn(refusal).map((line) => `${line.replace('NAME', user)} --yes`).join('\n'));
+}
+
+await run(`echo 'hsm-allow-list: [127.0.0.1]' > server.yaml\nlockholm backup init repository`);
+const server = await startServer({
+  data,
+  args: ['--config', path('server.yaml'), '--backup', path('repository')],
+  isUnready: true,
+});
+await run('lockholm account create --name shop --out shop.join --data server\nlockholm account join shop.join');
+const startMachine = async (name: string, flags: readonly string[] = [], env = {}) =>
+  startHsmMachine(path(name), await freeAddress(), ['--profile', 'shop', ...flags], { ...envOf('admin'), ...env });
+let machine = await startMachine('first');
+after(async () => {
+  await Promise.all([server.stop(), machine.stop()]);
+  await folder.remove();
+});
+
+const api = new ApiClient(await loadProfile({ data, profile: 'shop' }, envOf('admin')));
+const cluster = async () => (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters?.[0] ?? {};
+const encrypt = (KeyId: string) => api.call(kms, 'Encrypt', { KeyId, Plaintext: Buffer.of(1) });
+let clusterId = '';
+let unlockCode = '';
+const secret = (name: string) => path('admin', 'lockholm-secrets', clusterId, name);
+
+test('the command says what a quorum still lacks, and then how to keep the unlock code apart', async () => {
+  await run('lockholm key-store create vault\nlockholm key create papers --key-store vault --json');
+  const { ClusterId = '', Hsms = [] } = await cluster();
+  clusterId = ClusterId;
+  await cp(secret('customerCA.crt'), path('customerCA.crt'));
+  // Each saved profile has only the second HSM, whereas admin's commands reach the first.
+  for (const home of ['bob', 'carol', 'alice', 'keeper'])
+    await run(`lockholm hsm info --trust-anchor customerCA.crt --hsm ${Hsms[1]?.EniIp}`, { home });
+  await run('lockholm hsm user create --username alice --role crypto-user', {
+    env: { LOCKHOLM_HSM_NEW_PASSWORD: 'alice-password' },
+  });
+  await run('lockholm hsm key generate-symmetric aes --label archive --extractable --user alice');
+
+  assert.match(await run(setQuorum, { exitCode: 1 }), /needs 3 administrators.*user create --role admin/s);
+  await run(addAdmins, { env: { LOCKHOLM_HSM_NEW_PASSWORD: 'chosen-by-admin' } });
+  assert.match(await run(setQuorum, { exitCode: 1 }), /change-password --user bob\n.* --user carol/);
+  for (const line of choosePasswords.trim().split('\n')) {
+    const user = line.split(' ').at(-1) ?? '';
+    await run(line, { env: { LOCKHOLM_HSM_NEW_PASSWORD: `${user}-own-password` } });
+    passwords.set(user, `${user}-own-password`);
+  }
+  assert.match(await run(setQuorum), /needs 2 of .*admin, bob, carol.*keeper.*unlock-code replace/s);
+  await encrypt('alias/papers');
+});
+
+test('the engineer is stopped until two administrators approve, and the receipt names them', async () => {
+  const refusal = await run(exportKey, { exitCode: 1 });
+  const [, REQUEST = ''] = /request (\w+) needs the approval of 2 more/.exec(refusal) ?? [];
+  const [, recipient] = /public key (\w{64})/.exec(refusal) ?? [];
+  const [list = '', first = '', second = ''] = approveExport.split('\n');
+  const listed = await run(list);
+  assert.match(listed, /alice asks to export the key "archive".*You give up.*Approvals: 0 of 2/s);
+  assert.ok(listed.includes(`SHA-256 ${recipient}`), listed);
+
+  assert.match(await run(first, { env: { REQUEST } }), /needs 1 more/);
+  assert.ok((await run(exportKey, { exitCode: 1 })).includes(`${REQUEST} needs the approval of 1 more`));
+  await assert.rejects(encrypt('alias/archive'), /not found/);
+  assert.match(await run(second, { env: { REQUEST } }), /alice can now run the same command again/);
+  await run(exportKey);
+  await encrypt('alias/archive');
+
+  assert.match(await run(receipts), / alice .* bob,carol\n/);
+  assert.doesNotMatch(await run('lockholm hsm key list --user alice'), /export-to-kms/);
+  assert.match(await run(first, { env: { REQUEST }, exitCode: 1 }), /No HSM that was asked has the request/);
+});
+
+test('one administrator cannot add another, and the repeated command finds the HSM that has the approval', async () => {
+  const [one, other] = ((await cluster()).Hsms ?? []).map(({ EniIp }) => EniIp);
+  const create = 'lockholm hsm user create --username dave --role admin';
+  const env = { LOCKHOLM_HSM_NEW_PASSWORD: 'chosen-by-admin' };
+  const refusal = await run(`${create} --hsm ${one}`, { env, exitCode: 1 });
+  assert.match(await run('lockholm hsm approve --user carol'), /The requests of hsm-\w+ were not read/);
+  assert.match(await approveAs('carol', refusal), /admin asks to create the admin dave/);
+  assert.match(await run(`${create} --hsm ${other} --hsm ${one}`, { env }), /dave can approve only after/);
+});
+
+test('the keeper gets a new unlock code, which is in no file of an administrator', async () => {
+  await approveAs('carol', await run(replaceCode, { home: 'keeper', exitCode: 1 }));
+  const output = await run(replaceCode, { home: 'keeper' });
+  unlockCode = /New unlock code: (\S+)/.exec(output)?.[1] ?? '';
+  assert.match(output, /change-password --user bob.*Key=lockholm:secrets-on,Value=keeper/s);
+  assert.notEqual(await readFile(secret('unlock-code.txt'), 'utf8'), `${unlockCode}\n`);
+  await rm(secret('unlock-code.txt'));
+  await run('lockholm hsm backup --data server');
+  await run('lockholm key create later --key-store vault --json');
+});
+
+test('after the loss of the machine, the host keeps running until the quorum approves the rest', async () => {
+  await machine.kill();
+  const flags = ['--restore', path('admin', 'lockholm-secrets'), '--user', 'bob', '--yes'];
+  machine = await startMachine('second', flags, {
+    LOCKHOLM_HSM_UNLOCK_CODE: unlockCode,
+    LOCKHOLM_HSM_PASSWORD: passwords.get('bob'),
+  });
+  const [finish = ''] = await waitFor('the advice', async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined);
+  assert.equal(approvalsIn(machine.output()).length, 2, machine.output());
+  const { CustomKeyStores = [] } = await api.call(kms, 'DescribeCustomKeyStores', {});
+  assert.notEqual(CustomKeyStores[0]?.ConnectionState, 'DISCONNECTED');
+
+  assert.match(await approveAs('carol', machine.output()), /password of the crypto-user kmsuser.*into the cluster/s);
+  assert.match(await run(finish, { home: 'admin' }), /The key store vault is CONNECTED/);
+  await encrypt('alias/papers');
+  assert.equal((await readdir(path('second', 'hsm'))).length, 2);
+  assert.match(await run('lockholm hsm quorum'), /needs 2 of/);
+});
+
+test('a key store is disconnected by one person, and connected by two', async () => {
+  await run('lockholm key-store disconnect vault --json');
+  const connect = 'lockholm key-store connect vault --json';
+  await approveAs('bob', await run(connect, { exitCode: 1 }));
+  await run(connect);
+  await encrypt('alias/papers');
+});
