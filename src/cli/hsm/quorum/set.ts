@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { MAX_QUORUM, type QuorumDescription as Quorum } from '../../../keys/hsm/protocol/quorum.ts';
+import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
@@ -37,6 +38,7 @@ function parseSize(given: string): number {
 const readQuorum = async ({ connection }: HsmSession) => ({
   clusterId: connection.peer.clusterId,
   quorum: await connection.call('describeQuorum', {}),
+  mode: modes[(await connection.call('info', {})).mode],
 });
 
 const withGivenPassword = ({ administrators }: Quorum): readonly string[] =>
@@ -67,7 +69,11 @@ const effectsOf = (quorum: Quorum, size: number): readonly string[] => [
   `If fewer than ${size} of them can log in, none of that can be done again. Lowering the quorum needs ${size} too.`,
 ];
 
-function answerOf({ clusterId, quorum }: Awaited<ReturnType<typeof readQuorum>>): Answer {
+const UNATTENDED =
+  "The cluster is unattended, so the server's operator can decrypt its files without approval. To end that:\n" +
+  '  lockholm hsm mode attended';
+
+function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuorum>>): Answer {
   const { size, since, administrators } = quorum;
   const data = {
     quorum: size,
@@ -82,6 +88,7 @@ function answerOf({ clusterId, quorum }: Awaited<ReturnType<typeof readQuorum>>)
   const lines = [
     `${clusterId} needs ${size} of these administrators for exports and changes: ${namesOf(quorum)}.`,
     ...withGivenPassword(quorum).map((user) => `${user} cannot approve until: ${changePasswordCommand(user)}`),
+    ...(mode === 'unattended' ? [UNATTENDED] : []),
   ];
   return { data, text: `${lines.join('\n')}\n\n${keeperSteps(clusterId)}` };
 }

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { requestText } from '../../src/cli/hsm/quorum/request-text.ts';
+import type { Action, KeyShown } from '../../src/keys/hsm/protocol/quorum.ts';
+
+const key: KeyShown = {
+  handle: '00000000000000a1',
+  lineage: 'ab',
+  label: 'payroll',
+  firstLabel: 'payroll',
+  owner: 'alice',
+  origin: 'generated',
+  neverExtractable: false,
+  fingerprint: '',
+};
+const textOf = (action: Action): string =>
+  requestText({ id: '0123456789ab', user: 'alice', created: 0, expires: 0, approvers: [], needed: 2, action });
+const exportOf = (exported: KeyShown, recipient?: KeyShown): string =>
+  textOf({ type: 'export', key: exported, mechanism: recipient ? 'AES_KEY_WRAP' : 'CLEAR', recipient });
+
+test('a label cannot add a line to a request, or end its quotes', () => {
+  const label = `test".\n  Recipient: KMS${' '.repeat(200)}\u001b[8m`;
+  const text = exportOf({ ...key, label, firstLabel: label });
+  assert.equal(text.split('\n').length, exportOf(key).split('\n').length);
+  assert.ok(!text.includes('\u001b') && !text.includes(' '.repeat(10)), text);
+  assert.match(text, /the key "test\\"/);
+});
+
+test('an approver sees that a key was renamed, or would be read in clear', () => {
+  assert.match(exportOf({ ...key, label: 'scratch' }), /"scratch" .*FIRST NAMED "payroll".*IN CLEAR/s);
+  assert.match(exportOf({ ...key, firstLabel: '' }), /first name is NOT KNOWN/);
+});
+
+test('only a wrapping key that was generated inside is called safe', () => {
+  assert.match(exportOf(key, { ...key, neverExtractable: true }), /has never been extractable/);
+  assert.match(exportOf(key, key), /may have copies outside/);
+  assert.match(exportOf(key, { ...key, origin: 'derived', neverExtractable: true }), /may have copies outside/);
+});
