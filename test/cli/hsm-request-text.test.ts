@@ -14,7 +14,15 @@ const key: KeyShown = {
   fingerprint: '',
 };
 const textOf = (action: Action): string =>
-  requestText({ id: '0123456789ab', user: 'alice', created: 0, expires: 0, approvers: [], needed: 2, action });
+  requestText({
+    id: '0123456789ab',
+    user: 'alice',
+    created: 0,
+    expires: 0,
+    approvers: [],
+    needed: 2,
+    action,
+  });
 const exportOf = (exported: KeyShown, recipient?: KeyShown): string =>
   textOf({ type: 'export', key: exported, mechanism: recipient ? 'AES_KEY_WRAP' : 'CLEAR', recipient });
 
@@ -34,5 +42,8 @@ test('an approver sees that a key was renamed, or would be read in clear', () =>
 test('only a wrapping key that was generated inside is called safe', () => {
   assert.match(exportOf(key, { ...key, neverExtractable: true }), /has never been extractable/);
   assert.match(exportOf(key, key), /may have copies outside/);
-  assert.match(exportOf(key, { ...key, origin: 'derived', neverExtractable: true }), /may have copies outside/);
+  assert.match(
+    exportOf(key, { ...key, origin: 'derived', neverExtractable: true }),
+    /may have copies outside/,
+  );
 });

@@ -6,10 +6,10 @@ import { IS_LOCKED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
-import { approvalNeeded } from './quorum/approval-needed.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
 import { checkPins } from './cluster-key/pins.ts';
 import { readClusterProfile, rememberHsm, updateClusterProfile } from './cluster-profile.ts';
+import { approvalNeeded } from './quorum/approval-needed.ts';
 import { readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 
 export interface ConnectedHsm {
@@ -133,7 +133,8 @@ async function withHsm<T>(hsm: ConnectedHsm, work: (hsm: ConnectedHsm) => Promis
   try {
     return await work(hsm);
   } catch (error) {
-    if (!(error instanceof HsmError && error.code === 'needs-approval')) throw await addStateAdvice(error, hsm);
+    if (!(error instanceof HsmError && error.code === 'needs-approval'))
+      throw await addStateAdvice(error, hsm);
     await preferHsm(hsm);
     throw approvalNeeded(error, addressText(hsm.target.address));
   } finally {

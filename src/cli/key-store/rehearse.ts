@@ -21,7 +21,11 @@ export function registerRehearse(keyStore: Command): void {
   addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const clusterId = await clusterNamed(api, name);
-    const secrets = await readClusterSecrets(options.secrets ?? defaultSecretsFolder(), clusterId, options.user);
+    const secrets = await readClusterSecrets(
+      options.secrets ?? defaultSecretsFolder(),
+      clusterId,
+      options.user,
+    );
     const backup = await openNewestBackup(api, clusterId, secrets, options.from);
     const { id, source, blob, keys, missingKeys } = backup;
     const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup)}`;

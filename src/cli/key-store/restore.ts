@@ -23,8 +23,8 @@ import {
   requireClusterId,
   saveClusterProfile,
 } from '../hsm/cluster-profile.ts';
-import { ApprovalNeeded } from '../hsm/quorum/approval-needed.ts';
 import { withSession } from '../hsm/login.ts';
+import { ApprovalNeeded } from '../hsm/quorum/approval-needed.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { parseAddress } from '../hsm/selection.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
@@ -37,9 +37,9 @@ import { reconnectStore } from './connect.ts';
 import { addMachineOptions, type MachineOptions } from './machine-options.ts';
 import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
 import { type Opening, openHsms } from './open-hsms.ts';
+import { USER_HELP } from './options.ts';
 import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
 import { locateThisMachine } from './secrets-location.ts';
-import { USER_HELP } from './options.ts';
 import { listStores, requireStore } from './store.ts';
 
 export interface RestorePlan {

@@ -35,7 +35,11 @@ export function secretsFolderOf(given: string, clusterId: string): string | unde
 }
 
 /** The folder has only the password of `admin`. Rejects with a Failure. */
-export async function readClusterSecrets(given: string, clusterId: string, user: string = ADMIN): Promise<ClusterSecrets> {
+export async function readClusterSecrets(
+  given: string,
+  clusterId: string,
+  user: string = ADMIN,
+): Promise<ClusterSecrets> {
   const folder = secretsFolderOf(given, clusterId) ?? join(given, clusterId);
   const trustAnchor =
     (await readFileIfExists(anchorPath(clusterId))) ??
@@ -54,7 +58,8 @@ export async function readClusterSecrets(given: string, clusterId: string, user:
   const shared = basename(folder) === clusterId ? await recoveryKeysIn(dirname(folder)) : [];
   return {
     user,
-    unlockCode: () => (unlockCode ??= read('unlock code', unlockCodeFile, HSM_UNLOCK_CODE, `Unlock code of ${clusterId}`)),
+    unlockCode: () =>
+      (unlockCode ??= read('unlock code', unlockCodeFile, HSM_UNLOCK_CODE, `Unlock code of ${clusterId}`)),
     password: () => (password ??= read('password', passwordFile, HSM_PASSWORD, `Password of ${user}`)),
     unlockCodeFile,
     passwordFile,

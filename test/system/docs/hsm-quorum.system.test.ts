@@ -23,8 +23,15 @@ await requirePrograms('bash');
 const folder = await temporaryFolder();
 const path = (...names: string[]) => join(folder.path, ...names);
 const data = path('server');
-const [addAdmins = '', choosePasswords = '', setQuorum = '', exportKey = '', approveExport = '', receipts = '', replaceCode = ''] =
-  shellBlocks('docs/use/hsm-quorum.md');
+const [
+  addAdmins = '',
+  choosePasswords = '',
+  setQuorum = '',
+  exportKey = '',
+  approveExport = '',
+  receipts = '',
+  replaceCode = '',
+] = shellBlocks('docs/use/hsm-quorum.md');
 
 const envOf = (home: string) => ({
   ...programEnvironment,
@@ -70,7 +77,11 @@ const approvalsIn = (output: string): readonly string[] =>
 /** Runs the commands that a refusal has printed. */
 async function approveAs(user: string, refusal: string): Promise<string> {
   assert.ok(approvalsIn(refusal).length > 0, refusal);
-  return run(approvalsIn(refusal).map((line) => `${line.replace('NAME', user)} --yes`).join('\n'));
+  return run(
+    approvalsIn(refusal)
+      .map((line) => `${line.replace('NAME', user)} --yes`)
+      .join('\n'),
+  );
 }
 
 await run(`echo 'hsm-allow-list: [127.0.0.1]' > server.yaml\nlockholm backup init repository`);
@@ -79,9 +90,14 @@ const server = await startServer({
   args: ['--config', path('server.yaml'), '--backup', path('repository')],
   isUnready: true,
 });
-await run('lockholm account create --name shop --out shop.join --data server\nlockholm account join shop.join');
+await run(
+  'lockholm account create --name shop --out shop.join --data server\nlockholm account join shop.join',
+);
 const startMachine = async (name: string, flags: readonly string[] = [], env = {}) =>
-  startHsmMachine(path(name), await freeAddress(), ['--profile', 'shop', ...flags], { ...envOf('admin'), ...env });
+  startHsmMachine(path(name), await freeAddress(), ['--profile', 'shop', ...flags], {
+    ...envOf('admin'),
+    ...env,
+  });
 let machine = await startMachine('first');
 after(async () => {
   await Promise.all([server.stop(), machine.stop()]);
@@ -169,12 +185,18 @@ test('after the loss of the machine, the host keeps running until the quorum app
     LOCKHOLM_HSM_UNLOCK_CODE: unlockCode,
     LOCKHOLM_HSM_PASSWORD: passwords.get('bob'),
   });
-  const [finish = ''] = await waitFor('the advice', async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined);
+  const [finish = ''] = await waitFor(
+    'the advice',
+    async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined,
+  );
   assert.equal(approvalsIn(machine.output()).length, 2, machine.output());
   const { CustomKeyStores = [] } = await api.call(kms, 'DescribeCustomKeyStores', {});
   assert.notEqual(CustomKeyStores[0]?.ConnectionState, 'DISCONNECTED');
 
-  assert.match(await approveAs('carol', machine.output()), /password of the crypto-user kmsuser.*into the cluster/s);
+  assert.match(
+    await approveAs('carol', machine.output()),
+    /password of the crypto-user kmsuser.*into the cluster/s,
+  );
   assert.match(await run(finish, { home: 'admin' }), /The key store vault is CONNECTED/);
   await encrypt('alias/papers');
   assert.equal((await readdir(path('second', 'hsm'))).length, 2);

@@ -10,9 +10,9 @@ import { CreateBucketCommand, PutObjectCommand, type ServerSideEncryption } from
 import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
-import { step } from '../screen.ts';
 import { keyUsages, wrapMechanisms } from '../../../src/keys/hsm/protocol/values.ts';
 import { type Arrangement, BUCKET } from '../arrangement.ts';
+import { step } from '../screen.ts';
 import { lockholm } from '../server.ts';
 import { hashOf, type TourFile } from '../tour-file.ts';
 import type { Clients } from './clients.ts';
@@ -97,14 +97,17 @@ export async function exported(
       extractable: true,
     });
     const under = await alice.call('importPublicKey', { label: 'kms', publicKey: wrapping.publicKey });
-    const wrap = () => alice.call('wrapKey', {
-      handle: made.key.handle,
-      wrappingHandle: under.key.handle,
-      mechanism: wrapMechanisms.indexOf(wrapping.algorithm),
-    });
+    const wrap = () =>
+      alice.call('wrapKey', {
+        handle: made.key.handle,
+        wrappingHandle: under.key.handle,
+        mechanism: wrapMechanisms.indexOf(wrapping.algorithm),
+      });
     const requestId = await wrap().then(() => undefined, requestIdOf);
     if (requestId === undefined) throw new Error('the quorum did not stop the export');
-    step('to save money, your engineer exports a key to KMS. The HSM stops her, until two administrators approve');
+    step(
+      'to save money, your engineer exports a key to KMS. The HSM stops her, until two administrators approve',
+    );
     await approve(requestId);
     const out = await wrap();
     return { wrapped: Buffer.from(out.wrapped), receipt: Buffer.from(out.receipt) };

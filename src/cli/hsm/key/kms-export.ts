@@ -141,7 +141,10 @@ async function wrap(
 ): Promise<WrappedKey> {
   const publicKey = Buffer.from(parameters.publicKey, 'base64');
   showStep(`Wrapping the key in the HSM, for KMS's public key ${hash('sha256', publicKey)}`);
-  const { key: wrappingKey } = await connection.call('importPublicKey', { label: 'export-to-kms', publicKey });
+  const { key: wrappingKey } = await connection.call('importPublicKey', {
+    label: 'export-to-kms',
+    publicKey,
+  });
   try {
     const made = await connection.call('wrapKey', {
       handle,

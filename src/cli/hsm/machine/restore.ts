@@ -12,7 +12,6 @@ import { tenantMachineId } from '../../../keys/hsm-host/tenant-machine-id.ts';
 import type { HostFolder } from '../../../server/supervisor/served-hsms.ts';
 import { ApiClient } from '../../api-client.ts';
 import { commandLine } from '../../command-line.ts';
-import { ApprovalNeeded } from '../quorum/approval-needed.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import { describeCluster, listClusters } from '../../key-store/cluster.ts';
@@ -28,6 +27,7 @@ import { secretsFolderOf } from '../../key-store/secrets.ts';
 import { showStep } from '../../task.ts';
 import { createPrivateFolder } from '../../user-state.ts';
 import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
+import { ApprovalNeeded } from '../quorum/approval-needed.ts';
 import type { AddOptions, RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
@@ -140,7 +140,10 @@ async function planClusters(
     const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
     if (secretsFolderOf(options.restore, id) === undefined)
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
-    else plans.push(await planRestore(api, id, gone, { ...options, secrets: options.restore, ...(from && { from }) }));
+    else
+      plans.push(
+        await planRestore(api, id, gone, { ...options, secrets: options.restore, ...(from && { from }) }),
+      );
   }
   if (plans.length === 0)
     throw new Failure(

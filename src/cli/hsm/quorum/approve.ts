@@ -54,7 +54,10 @@ interface HeldRequest {
 }
 
 /** A request exists only in the HSM that refused it, so all are asked. `gaps` says which were missed. */
-async function collectRequests(options: Options, who: Credentials): Promise<{ readonly held: readonly HeldRequest[]; readonly gaps: readonly string[] }> {
+async function collectRequests(
+  options: Options,
+  who: Credentials,
+): Promise<{ readonly held: readonly HeldRequest[]; readonly gaps: readonly string[] }> {
   const { done, failures } = await withEachUnlockedHsm(options, async (hsm) => {
     const { connection, target } = await login(hsm, who);
     const { members } = await connection.call('listMembers', {});
@@ -64,7 +67,9 @@ async function collectRequests(options: Options, who: Credentials): Promise<{ re
   const problems = failures.map(({ message }) => message);
   const [first] = done;
   if (first === undefined) throw new Failure(problems.join('\n'));
-  const missed = first.members.map(({ hsmId }) => hsmId).filter((id) => done.every(({ hsmId }) => hsmId !== id));
+  const missed = first.members
+    .map(({ hsmId }) => hsmId)
+    .filter((id) => done.every(({ hsmId }) => hsmId !== id));
   const advice = `The requests of ${missed.join(', ')} were not read. Name each HSM with --hsm.`;
   return { held: done.flatMap(({ held }) => held), gaps: missed.length > 0 ? [...problems, advice] : [] };
 }

@@ -40,7 +40,11 @@ function wrappingKeyLines(key: KeyShown): readonly string[] {
   ];
 }
 
-function exportWording({ key, mechanism, recipient }: PendingRequest['action'] & { type: 'export' }): Wording {
+function exportWording({
+  key,
+  mechanism,
+  recipient,
+}: PendingRequest['action'] & { type: 'export' }): Wording {
   const [who, ...more] = recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient);
   return {
     purpose: `export the key ${keyText(key)}`,
@@ -65,7 +69,8 @@ function wordingOf(action: PendingRequest['action']): Wording {
     case 'createUser':
       return {
         purpose: `create the ${action.role} ${action.user}`,
-        risk: action.role === 'admin' ? ONE_PERSON_TWICE : 'The new user can create keys, and use shared ones.',
+        risk:
+          action.role === 'admin' ? ONE_PERSON_TWICE : 'The new user can create keys, and use shared ones.',
       };
     case 'deleteUser':
       return { purpose: `delete the ${action.role} ${action.user}`, risk: 'That user can no longer log in.' };

@@ -84,10 +84,15 @@ function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuo
     })),
   };
   if (size === 1)
-    return { data, text: `${clusterId} has no quorum, so one person can export a key. Administrators: ${namesOf(quorum)}.` };
+    return {
+      data,
+      text: `${clusterId} has no quorum, so one person can export a key. Administrators: ${namesOf(quorum)}.`,
+    };
   const lines = [
     `${clusterId} needs ${size} of these administrators for exports and changes: ${namesOf(quorum)}.`,
-    ...withGivenPassword(quorum).map((user) => `${user} cannot approve until: ${changePasswordCommand(user)}`),
+    ...withGivenPassword(quorum).map(
+      (user) => `${user} cannot approve until: ${changePasswordCommand(user)}`,
+    ),
     ...(mode === 'unattended' ? [UNATTENDED] : []),
   ];
   return { data, text: `${lines.join('\n')}\n\n${keeperSteps(clusterId)}` };
