@@ -84,7 +84,7 @@ async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
   );
 }
 
-/** An approval exists only in the HSM that refused the request, so the repeated command must reach that one. */
+/** An approval exists only in the HSM that refused the request, so a repeated command must reach it. */
 async function preferredFirst(selection: Selection): Promise<readonly Target[]> {
   const targets = await targetsOf(selection);
   if (selection.clusterId === undefined) return targets;
@@ -109,7 +109,7 @@ export const isTemporary = ({ cause }: Failure): boolean =>
 export const withEachHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
   forEachTarget(selection, async (target) => withHsm(await connectToHsm(target, selection, true), work));
 
-/** Like `withEachHsm`, but a locked HSM is a failure. It cannot prove its identity, so it gets no password. */
+/** Like `withEachHsm`, for work that sends a password. A locked HSM fails, as it proves no identity. */
 export const withEachUnlockedHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
   forEachTarget(selection, (target) => withHsmAt(target, selection, work));
 
