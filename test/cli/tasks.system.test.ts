@@ -262,7 +262,7 @@ test('rotating a key in HSMs is refused with the commands that replace it', asyn
   const advice = await run('lockholm key rotate payroll', 1);
   assert.match(advice, /alias\/payroll is in HSMs.*--key-store vault.*Keep the old key/s);
   const commands = advice.match(/^ +lockholm .*/gm)?.join('\n') ?? assert.fail(advice);
-  assert.match(await run(commands.replace('BUCKET', 'reports/README.md')), /Re-encrypted under \S+: 1\./);
+  assert.match(await run(commands.replace('BUCKET', 'reports/README.md')), /Versions re-encrypted: 1\./);
 });
 
 test('the shell completes commands and flags', async () => {
