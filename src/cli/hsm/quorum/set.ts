@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { MAX_QUORUM, type QuorumDescription as Quorum } from '../../../keys/hsm/protocol/quorum.ts';
-import { modes } from '../../../keys/hsm/protocol/values.ts';
+import type { QuorumDescription as Quorum } from '../../../keys/hsm/protocol/quorum.ts';
+import { MAX_QUORUM, modes } from '../../../keys/hsm/protocol/values.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
