@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { temporaryFolder } from '../../server/operator/node.ts';
@@ -174,8 +175,14 @@ test('the keeper gets a new unlock code, which is in no file of an administrator
   assert.match(output, /change-password --user bob.*Key=lockholm:secrets-on,Value=keeper/s);
   assert.notEqual(await readFile(secret('unlock-code.txt'), 'utf8'), `${unlockCode}\n`);
   await rm(secret('unlock-code.txt'));
-  await run('lockholm hsm backup --data server');
-  await run('lockholm key create later --key-store vault --json');
+
+  const image = async () => (await api.call(own, 'GetHsmImage', { ClusterId: clusterId })).Image;
+  const tagged = Date.now();
+  const TagList = [{ Key: 'lockholm:secrets-on', Value: 'keeper' }];
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList });
+  await waitFor('a backup under the new code', async () => ((await image())?.Created ?? 0) > tagged || undefined);
+  const [ask = ''] = /lockholm custody ask .*/.exec(output) ?? [];
+  assert.match(await run(`${ask} --profile shop`, { exitCode: 3 }), /backup-\w+/);
 });
 
 test('after the loss of the machine, the host keeps running until the quorum approves the rest', async () => {
