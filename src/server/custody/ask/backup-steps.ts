@@ -26,6 +26,8 @@ const ERASE_BUCKET = [
   'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
 ];
 
+export const ERASE_REPLACED = 'Erase the folder "replaced" in the data folder.';
+
 const OUTLAST_HISTORY = [
   'lockholm custody declare --database-days DAYS',
   'Wait for that many days, after which the database and its backups must keep no deleted row.',
@@ -51,9 +53,7 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   ];
   const steps = [
     ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
-    ...(all.some(({ id }) => id === REPLACED_DATA)
-      ? ['Erase the folder "replaced" in the data folder.']
-      : []),
+    ...(all.some(({ id }) => id === REPLACED_DATA) ? [ERASE_REPLACED] : []),
     // A new backup comes first, so that the data is never without one.
     ...(lasting.length > 0 && !repositories.some(hasRetention) ? ['lockholm backup create NEW_FOLDER'] : []),
     ...lasting.flatMap(deletionSteps),
@@ -63,6 +63,10 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   ];
   return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
 }
+
+/** Returns when a backup's retention removes what it could copy until `lastStored`, if it ever does. */
+export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
+  backup.kind === 'repository' && hasRetention(backup) && !isOverdue(backup, now) ? expiryOf(backup, lastStored) : undefined;
 
 /** A state stays until the next daily snapshot is older than the retention. */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
@@ -76,7 +80,7 @@ const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
 const isOverdue = (repository: KnownBackup, now: number): boolean =>
   repository.where !== 'bucket' && expiryOf(repository, repository.created) < now;
 
-const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
+export const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
 
 const waitingStep = (date: string, hasLeft: boolean): string =>
   `Wait until ${date} (UTC). The last backup with the old ciphertext expires by then${hasLeft ? '' : ', if you finish the other steps now'}.`;
@@ -84,7 +88,7 @@ const waitingStep = (date: string, hasLeft: boolean): string =>
 const stalledStep = ({ id, created }: KnownBackup): string =>
   `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again: see lockholm status.`;
 
-const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
+export const deletionSteps = ({ id, where }: KnownBackup): readonly string[] =>
   where === 'moved'
     ? [`Destroy every copy of backup ${id}.`, `lockholm backup delete ${quoteForShell(id)} --gone`]
     : [`lockholm backup delete ${quoteForShell(id)} --yes`];
