@@ -47,7 +47,7 @@ export function openHsm(vault: Vault, { mark, device, quorumChanged, ...parts }:
     // A session ends when its user's password changes, whichever member changed it.
     if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
     if (kind === 'user' && vault.get('user', id) === undefined) quorum.forgetUser(id);
-    if (kind === 'quorum' && quorum.size === 1) quorum.clear();
+    if (kind === 'quorum') quorum.clear();
     if ((kind === 'user' || kind === 'quorum') && copyQuorumToSuperblock(vault)) quorumChanged();
   };
   audit.signWith((signed) => signWith(hsm.identity.key)(signed));

@@ -122,7 +122,7 @@ export const kinds = {
   },
   /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */
   member: { number: 2, value: struct({ identity: bytes, approvedBy: text, approved: u64, receipt: bytes }) },
-  /** Keyed by name. `version` changes with every new password (quorum/administrators.ts, `hasOwnPassword`). */
+  /** Keyed by name. `version` changes with every new password (see also `hasOwnPassword`). */
   user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
   /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
   lock: { number: 4, value: struct({ version: text }) },

@@ -12,7 +12,7 @@ interface Objects {
   entries<K extends KindName>(kind: K): Iterable<readonly [string, ValueOf<K>]>;
 }
 
-/** Version 0.3.0 treats a password's version as opaque, so it can share a cluster with users that have this. */
+/** The ending of a password's version. Lockholm 0.3.0 treats versions as opaque, so it accepts this. */
 const OWN_PASSWORD = '/own';
 
 /** Whether an administrator chose its password itself. Otherwise the one who set it could act as both. */

@@ -136,7 +136,7 @@ export const guards: { readonly [N in MessageName]: Guard<RequestOf<N>> } = {
   deriveKey: 'open',
 };
 
-/** Commands give a key store's user a new random password in each attempt, so only an administrator's binds. */
+/** Only an administrator's password is bound: a key store's user gets a random one in each attempt. */
 function withPassword(
   type: 'createUser' | 'changePassword',
   user: string,

@@ -145,7 +145,7 @@ export class Quorum {
     return request;
   }
 
-  /** Drops the oldest of a user's requests that no other user has approved. Throws `full` if there is none. */
+  /** Drops the user's oldest request that no other user has approved. Throws `full` if there is none. */
   #evictOne(own: readonly Request[]): void {
     const oldest = own.find((each) => this.#approversOf(each).every((approver) => approver === each.user));
     if (oldest === undefined)

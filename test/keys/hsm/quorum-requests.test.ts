@@ -1,0 +1,79 @@
+/** The limits and encodings of pending requests, on an HSM in this process. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { type Field, Reader } from '../../../src/base/wire/codec.ts';
+import { kinds } from '../../../src/keys/hsm/files/objects.ts';
+import { readSuperblock } from '../../../src/keys/hsm/files/superblock.ts';
+import {
+  MAX_REQUESTS_OF_USER,
+  pendingRequest,
+  REQUEST_LIFETIME_MS,
+} from '../../../src/keys/hsm/protocol/quorum.ts';
+import { quorumStatus } from '../../../src/keys/hsm/protocol/values.ts';
+import { activeHsm } from '../../support/hsm-calls.ts';
+import { credentialsOf, requestOf } from '../../support/hsm-quorum.ts';
+import { hex, readVectors } from '../../support/vectors.ts';
+
+async function withQuorum() {
+  const active = await activeHsm();
+  const { hsm, quorum, session } = active;
+  hsm.vault.put('quorum', 'quorum', { size: 2, since: 1 });
+  const admin = { ...session, version: active.users.get('admin').version };
+  const alice = { ...session, user: 'alice', role: 'crypto-user' } as const;
+  const attempt = (user: string) =>
+    quorum.guard(
+      alice,
+      () => ({ action: { type: 'deleteUser', user, role: 'crypto-user' } }),
+      () => undefined,
+    );
+  return { ...active, admin, attempt };
+}
+
+test('a request and its approvals expire after a day', async (t) => {
+  const { quorum, admin, attempt } = await withQuorum();
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  const id = await requestOf(attempt('bob'));
+  t.mock.timers.tick(REQUEST_LIFETIME_MS - 1);
+  assert.deepEqual(quorum.approve(admin, id).approvers, ['admin']);
+  t.mock.timers.tick(1);
+  assert.throws(() => quorum.approve(admin, id), { code: 'not-found' });
+  assert.notEqual(await requestOf(attempt('bob')), id);
+});
+
+test('a flood of requests is bounded, and does not evict one that has an approval', async () => {
+  const { quorum, admin, attempt } = await withQuorum();
+  const id = await requestOf(attempt('bob'));
+  quorum.approve(admin, id);
+  for (let i = 0; i < 2 * MAX_REQUESTS_OF_USER; i += 1) await requestOf(attempt(`user${i}`));
+  assert.equal(quorum.list(admin, '', 100).length, MAX_REQUESTS_OF_USER);
+  assert.equal(await requestOf(attempt('bob')), id);
+});
+
+test('an administrator whose creation began before the quorum is not created after it', async () => {
+  const { hsm, call } = await activeHsm();
+  const creation = call('createUser', { ...credentialsOf('puppet'), role: 0 });
+  hsm.vault.put('quorum', 'quorum', { size: 2, since: 1 });
+  await assert.rejects(creation, { code: 'busy' });
+});
+
+test('both slots of the superblock have the field that makes version 0.3.0 halt', async () => {
+  const { local } = await withQuorum();
+  for (const slot of ['slot-a', 'slot-b'] as const)
+    assert.equal(readSuperblock(readFileSync(local.path(slot)))?.quorum?.size, 2);
+});
+
+test('the vectors of quorums decode', () => {
+  type Vector = { readonly value: unknown; readonly hex: string };
+  const { object, status, requests } = readVectors<{ object: Vector; status: Vector; requests: Vector[] }>(
+    'hsm-quorum',
+  );
+  const check = (field: Field<unknown>, vector: Vector): void => {
+    const reader = new Reader(hex(vector.hex));
+    assert.deepEqual([field.read(reader), reader.isAtEnd], [vector.value, true]);
+  };
+  check(kinds.quorum.value, object);
+  check(quorumStatus, status);
+  assert.equal(requests.length, 3);
+  for (const each of requests) check(pendingRequest, each);
+});
