@@ -20,6 +20,7 @@ import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';
 import { overviewText } from './overview-text.ts';
 import { subjectText } from './subject-text.ts';
+import { theftText } from './theft-text.ts';
 
 const MIN_WIDTH = 40;
 
@@ -49,6 +50,7 @@ function answerLines(report: Report, columns: number, target: Target): readonly 
     ...[...report.warnings.map((warning) => `WARNING: ${warning}`), ...supposition(report)].flatMap(
       (line) => [...paragraph(line, width), ''],
     ),
+    ...(report.theft ? theftText(report.theft, width, target) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
     ...(only !== undefined && others.length === 0 ? subjectText(only, width, target) : []),

@@ -1,11 +1,14 @@
 /**
  * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
  */
+
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { s3RootTable } from '../../services/s3/index.ts';
 import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
 import { Callers } from './callers.ts';
 import { type ContentProvider, listContentProviders } from './content-providers.ts';
@@ -20,6 +23,7 @@ import { databaseHistory, withDistinctNodes } from './nodes.ts';
 import { People } from './people.ts';
 import { Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { Stolen, theftWarnings } from './stolen.ts';
 import { XksProxies } from './xks-proxies.ts';
 
 export interface Common {
@@ -43,6 +47,8 @@ export interface Common {
   readonly history: readonly DeclaredSince[];
   readonly lostDeclarations: readonly DeclarationsEntry[];
   readonly unreachable: UnreachableClusters;
+  /** Undefined unless the operator has reported a theft. */
+  readonly stolen: Stolen | undefined;
 }
 
 /** If `again` is set, the HSMs are not queried again. If `reach` is given, that graph is reused. */
@@ -71,6 +77,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     backups: recordedBackups,
     domainKeys,
     accounts,
+    s3Roots: await Array.fromAsync(scanAll(rows, s3RootTable, ''), ({ id }) => id),
     custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
     hsms,
   });
@@ -80,12 +87,19 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
   const accessPeriods = accessPeriodsOf(history, known);
   const proxies = await XksProxies.open(rows);
   const lostDeclarations = missingDeclarations(entries, history);
+  const stolen = await Stolen.open(rows, accounts);
   const common = {
+    stolen,
     proxies,
     custodians,
     people,
     declared: [...declared, ...atWorst],
-    warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
+    warnings: [
+      ...theftWarnings(stolen),
+      ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
+      ...(await sources.warnings()),
+      ...warnings,
+    ],
     machine,
     domainKeys,
     backups,
