@@ -7,6 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { declare } from '../../../src/cli/custody/declare.ts';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { HostClient } from '../../../src/keys/hsm-host/client.ts';
+import { Host } from '../../../src/keys/hsm-host/host.ts';
+import { reservePorts } from '../../support/free-address.ts';
 import { runSlotProgram } from '../../../src/keys/seal/program.ts';
 import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { isFromFront } from '../../../src/server/startup/ipc.ts';
@@ -51,4 +55,22 @@ test('custody declare does not edit the file of another program that the front n
   await once(front.listen(join(data, 'operator.sock')), 'listening');
   await assert.rejects(declare({ data, by: 'a' }, {}), /name it with --config/);
   assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
+});
+
+test('the front cannot give a running HSM another device, which would get its PIN', async (t) => {
+  const host = new Host({ data, log: () => undefined, requestSecret: () => undefined });
+  const front = new HostClient({ requestPair: () => undefined });
+  t.after(() => host.stop().finally(() => front.close()));
+  const [near, far] = await makePair();
+  host.attach(near);
+  front.attach(far);
+  await front.call('claim', {});
+  const ids = { hsmId: 'hsm-aaaaaaaaaaa', clusterId: 'cluster-aaaaaaaaaaa', family: 'cluster-aaaaaaaaaaa' };
+  const start = { bootstrap: 0, made: false, mode: 0, backupId: '', clusterCertificate: '' };
+  const lists = { members: [], peers: [], removed: [], clientNetworks: [] };
+  const request = { ...ids, ...start, ...lists, address: '127.0.0.1', port: await reservePorts() };
+  const run = (name: string) => front.call('run', { ...request, device: { name, account: '000000000000' } });
+  await run('safe');
+  await run('safe');
+  await assert.rejects(run('other'), /has another device/);
 });

@@ -1,0 +1,33 @@
+/**
+ * The real supervisor, with the real plan of the sandbox, and a hostile front: `supervisor.ts <folder> <server
+ * or node> <attack...>`. It prints the front's results as one line of JSON.
+ */
+import { join } from 'node:path';
+import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
+import { loadSettings } from '../../../../src/server/settings/settings.ts';
+import { frontPlan } from '../../../../src/server/supervisor/front-sandbox.ts';
+import { startSupervisor } from '../../../../src/server/supervisor/supervisor.ts';
+
+const [, , folder = '', kind, ...attacks] = process.argv;
+const flags = { data: join(folder, 'data'), seal: join(folder, 'seal', 'seal') };
+const settings = loadSettings({ flags, env: {}, cwd: folder });
+const ownCode = { setting: 'test', path: join(import.meta.dirname, '../../..'), access: 'read' } as const;
+
+const supervisor = startSupervisor({
+  front: {
+    main: join(import.meta.dirname, 'front.ts'),
+    launcher: join(import.meta.dirname, 'launcher.ts'),
+    sandbox: () => frontPlan(settings, undefined, [ownCode]),
+    argv: attacks,
+    settings: flags,
+    env: { ...process.env, NODE_OPTIONS: '' },
+  },
+  data: settings.data,
+  seal: new ServerSeal(settings.seal, () => settings, kind === 'node' ? nextSealPath(settings.seal) : undefined),
+  devices: [{ name: 'safe', account: '000000000000', module: '/vendor.so', token: 'safe' }],
+  onReady: () => supervisor.stop(),
+  log: () => undefined,
+});
+process.exitCode = await supervisor.stopped;
+// The sockets that the front has intercepted are still open.
+process.exit();

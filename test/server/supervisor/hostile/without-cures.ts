@@ -1,0 +1,40 @@
+/**
+ * Removes the cures from the source as Node loads it: `node --import without-cures.ts`. It leaves the sandbox
+ * in place. This shows that each attack works, and so that the test would notice if its cure were lost.
+ */
+import { registerHooks } from 'node:module';
+
+type Edit = readonly [file: string, cure: string, replacement: string];
+
+/** The former way to make a pair. Once the front is waiting, this lets it win the race. */
+const PAIR_BY_LISTENER = `
+  const { mkdtempSync, existsSync } = process.getBuiltinModule('node:fs');
+  const { createServer, createConnection } = process.getBuiltinModule('node:net');
+  const { once } = process.getBuiltinModule('node:events');
+  if (existsSync(process.env.TMPDIR + '/../data/waiting')) {
+    const path = mkdtempSync(process.env.TMPDIR + '/pair-') + '/socket';
+    const [far] = await once(createServer({ pauseOnConnect: true }).listen(path).unref(), 'connection');
+    return [createConnection(path).pause(), Object.assign(far, { server: null })];
+  }`;
+
+const edits: readonly Edit[] = [
+  // LANDLOCK_ACCESS_FS_MAKE_SYM.
+  ['base/processes/landlock.ts', 'const CHANGE_FOLDER =', '$& (1n << 12n) |'],
+  ['keys/hsm-host/host.ts', '#deviceOf({ device }: RunRequest): Device {', '$& return JSON.parse(device.digest);'],
+  ['keys/hsm-host/host-process.ts', "['--disable-sigusr1',", `$& '--import=${import.meta.url}',`],
+  ['base/processes/socket-pair.ts', '  libc ??= loadLibc();', `${PAIR_BY_LISTENER}$&`],
+  ['keys/seal/permit.ts', 'const folder = dirname(seal);', '$& writePermit(seal, change);'],
+  ['keys/seal/server-seal.ts', "dirname(seal), 'next-seal'", "dirname(seal), '../data/next-seal'"],
+  ['cli/serve.ts', 'dirname(seal) !== data', 'false'],
+];
+
+registerHooks({
+  load(url, context, nextLoad) {
+    const loaded = nextLoad(url, context);
+    const [file, cure, replacement] = edits.find(([file]) => url.endsWith(`/src/${file}`)) ?? [];
+    if (cure === undefined || replacement === undefined) return loaded;
+    const source = String(loaded.source);
+    if (!source.includes(cure)) throw new Error(`${file} has changed, so update ${import.meta.filename}`);
+    return { ...loaded, source: source.replace(cure, replacement) };
+  },
+});
