@@ -7,6 +7,7 @@ import { registerJoinCode } from './account/join-code.ts';
 import { registerList } from './account/list.ts';
 import { registerRecipient } from './account/recipient.ts';
 import { registerResume } from './account/resume.ts';
+import { registerSecure } from './account/secure.ts';
 
 export function registerAccount(program: Command): void {
   const account = program.command('account').description('create, join, list and resume accounts');
@@ -15,6 +16,7 @@ export function registerAccount(program: Command): void {
   registerJoinCode(account);
   registerList(account);
   registerResume(account);
+  registerSecure(account);
   registerCreateAccessKey(account);
   registerRecipient(account);
   registerAnnounceRecipient(account);

@@ -1,6 +1,7 @@
 /**
  * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
  */
+
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
@@ -22,6 +23,7 @@ import { databaseHistory, withDistinctNodes } from './nodes.ts';
 import { People } from './people.ts';
 import { Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { Stolen, theftWarnings } from './stolen.ts';
 import { XksProxies } from './xks-proxies.ts';
 
 export interface Common {
@@ -45,6 +47,8 @@ export interface Common {
   readonly history: readonly DeclaredSince[];
   readonly lostDeclarations: readonly DeclarationsEntry[];
   readonly unreachable: UnreachableClusters;
+  /** Undefined unless the operator has reported a theft. */
+  readonly stolen: Stolen | undefined;
 }
 
 /** If `again` is set, the HSMs are not queried again. If `reach` is given, that graph is reused. */
@@ -83,12 +87,19 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
   const accessPeriods = accessPeriodsOf(history, known);
   const proxies = await XksProxies.open(rows);
   const lostDeclarations = missingDeclarations(entries, history);
+  const stolen = await Stolen.open(rows, accounts);
   const common = {
+    stolen,
     proxies,
     custodians,
     people,
     declared: [...declared, ...atWorst],
-    warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
+    warnings: [
+      ...theftWarnings(stolen),
+      ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
+      ...(await sources.warnings()),
+      ...warnings,
+    ],
     machine,
     domainKeys,
     backups,

@@ -18,6 +18,7 @@ import { aboutWords, assumedWords, exposureLines, shortName } from '../report/wo
 import { listKeyDependents } from '../subjects/key-dependents.ts';
 import { wayNames } from '../suppose/way-words.ts';
 import { wayNamed } from '../suppose/ways.ts';
+import { theftSummary } from '../theft/words.ts';
 import { declarationWords } from '../words/declaration-words.ts';
 import { partyWords } from '../words/party-names.ts';
 
@@ -48,7 +49,9 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
     },
 
     async ListCustodyFindings({ After }) {
-      const { subjects, omitted, warnings, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
+      const { subjects, omitted, warnings, theft, next } = await reporter
+        .page(After, PAGE)
+        .catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),
         Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
@@ -59,7 +62,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
           Subjects: named.map(({ name }) => name),
         })),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
-        Warnings: warnings,
+        Warnings: [...warnings, ...(theft ? [theftSummary(theft)] : [])],
         Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
         Next: next,
       };
