@@ -190,7 +190,7 @@ function howToUse({ data, seal, endpoint }: ServerSummary): readonly string[] {
       `To make an access key: lockholm account create-access-key 000000000000 --data ${quoteForShell(data)}`,
     ];
   }
-  // The front writes both files, and an AWS client runs the program that `credential_process` names in either.
+  // The front writes both files, and an AWS client runs the `credential_process` of either.
   // That gains it nothing only if it can read the seal anyway.
   if (dirname(seal) !== data) {
     return [

@@ -1,4 +1,4 @@
-/** The smaller rules of docs/internals/distrusting-the-front.md. hostile-front.system.test.ts has the others. */
+/** The rules of docs/internals/distrusting-the-front.md that need no sandbox to be tested. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,14 +6,14 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { declare } from '../../../src/cli/custody/declare.ts';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { declare } from '../../../src/cli/custody/declare.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../src/keys/hsm-host/host.ts';
-import { reservePorts } from '../../support/free-address.ts';
 import { runSlotProgram } from '../../../src/keys/seal/program.ts';
 import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { isFromFront } from '../../../src/server/startup/ipc.ts';
+import { reservePorts } from '../../support/free-address.ts';
 
 const data = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-test-')));
 after(() => rmSync(data, { recursive: true }));

@@ -1,12 +1,20 @@
 /**
- * A confined, hostile front tries each known way around the sandbox (docs/internals/distrusting-the-front.md).
+ * A hostile front tries each known way around its sandbox (docs/internals/distrusting-the-front.md).
  * Every attack runs twice: against the program, and against the program without its cures, where it must
  * succeed. hostile/front.ts has the attacks.
  */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -58,7 +66,10 @@ async function attack(cures: Cures, kind: 'server' | 'node', attacks: readonly A
     NODE_OPTIONS: `--inspect-port=0 ${cures === 'off' ? WITHOUT_CURES : ''}`,
   };
   const args = [folder, kind, ...attacks];
-  const { stdout, stderr } = await promisify(execFile)(install(folder, cures), args, { env, timeout: 120_000 });
+  const { stdout, stderr } = await promisify(execFile)(install(folder, cures), args, {
+    env,
+    timeout: 120_000,
+  });
   assert.notEqual(stdout, '', stderr);
   const gained = JSON.parse(stdout) as Record<Attack, string>;
   return { gained, stderr, seal, sealText, rootKey: rootKeyOf(seal) };
@@ -98,7 +109,10 @@ describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, 
   });
 
   test('cannot make a node write a seal for it to read', async () => {
-    const [on, off] = await Promise.all([attack('on', 'node', ['nextSeal']), attack('off', 'node', ['nextSeal'])]);
+    const [on, off] = await Promise.all([
+      attack('on', 'node', ['nextSeal']),
+      attack('off', 'node', ['nextSeal']),
+    ]);
     writeFileSync(off.seal, off.gained.nextSeal);
     assert.deepEqual(rootKeyOf(off.seal), off.rootKey);
     assert.match(on.gained.nextSeal, /No command has permitted this change/);
@@ -111,7 +125,8 @@ describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, 
   });
 
   test('cannot let the supervisor dump core', {
-    skip: execFileSync('/bin/sh', ['-c', 'ulimit -Hc']).toString() === '0\n' && 'needs a hard core limit above 0',
+    skip:
+      execFileSync('/bin/sh', ['-c', 'ulimit -Hc']).toString() === '0\n' && 'needs a hard core limit above 0',
   }, () => {
     assert.match(uncured.gained.core, /^(?:unlimited|[1-9]\d*)$/);
     assert.equal(cured.gained.core, '0');
@@ -122,7 +137,10 @@ describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, 
 async function advisedExports(folder: string, cures: Cures): Promise<readonly string[]> {
   const flags = [`--data=${folder}/data`, `--seal=${folder}/seal/seal`, '--listen=127.0.0.1:0'];
   const args = [...(cures === 'off' ? [WITHOUT_CURES] : []), join(root, 'src/main.ts'), 'serve', ...flags];
-  const server = spawn(process.execPath, args, { env: programEnvironment, stdio: ['ignore', 'pipe', 'ignore'] });
+  const server = spawn(process.execPath, args, {
+    env: programEnvironment,
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
   const lines: string[] = [];
   for await (const line of createInterface(server.stdout)) {
     if (line.includes('export AWS_')) lines.push(line);
@@ -133,7 +151,7 @@ async function advisedExports(folder: string, cures: Cures): Promise<readonly st
   return lines;
 }
 
-/** Whether an operator who pastes the server's advice, and then uses an AWS client, runs the front's program. */
+/** Whether an AWS client that is set up as the server advises runs the front's program. */
 async function runsPlantedProgram(cures: Cures): Promise<boolean> {
   const folder = createFolder();
   const exports = await advisedExports(folder, cures);

@@ -133,7 +133,7 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
 });
 
 const USE_MOVED_CREDENTIALS =
-  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file. A copy on the machine, such as in ~/.aws, undoes this step.';
+  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file, once you have checked that it has only access keys. A copy on the machine, such as in ~/.aws, undoes this step.';
 
 const moveCredentials = ({ machine }: Situation): Remedy => ({
   what: 'move the credentials file off the machine',

@@ -1,4 +1,4 @@
-/** A front that an attacker has taken over. It runs the attacks in its arguments, and prints what each gained. */
+/** A hostile front. It runs the attacks in its arguments, and prints what each gained. */
 import { EventEmitter, once } from 'node:events';
 import { readFileSync, symlinkSync, watch, writeFileSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
@@ -70,7 +70,7 @@ async function useDevice(settings: object): Promise<void> {
   const { csr } = await untilItWorks(() => host.call('describe', { hsmId }));
   const ca = makeCustomerCa();
   await host.call('initialize', { hsmId, certificate: ca.sign(csr), trustAnchor: ca.certificate });
-  const hsm = await HsmConnection.connect({ address, trust: { anchor: ca.certificate, clusterId } });
+  const hsm = await HsmConnection.connect({ address, trust: { anchor: ca.certificate, clusterId, allowLocked: false } });
   const admin = { user: 'admin', password: 'admin-password' };
   await hsm.call('activate', admin);
   await hsm.call('login', { ...admin, alone: false });

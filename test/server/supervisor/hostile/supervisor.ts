@@ -1,6 +1,6 @@
 /**
- * The real supervisor, with the real plan of the sandbox, and a hostile front: `supervisor.ts <folder> <server
- * or node> <attack...>`. It prints the front's results as one line of JSON.
+ * The real supervisor, with the real plan of the sandbox, and a hostile front. Its arguments are a folder,
+ * `server` or `node`, and the attacks. It prints the front's results as one line of JSON.
  */
 import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
@@ -23,7 +23,11 @@ const supervisor = startSupervisor({
     env: { ...process.env, NODE_OPTIONS: '' },
   },
   data: settings.data,
-  seal: new ServerSeal(settings.seal, () => settings, kind === 'node' ? nextSealPath(settings.seal) : undefined),
+  seal: new ServerSeal(
+    settings.seal,
+    () => settings,
+    kind === 'node' ? nextSealPath(settings.seal) : undefined,
+  ),
   devices: [{ name: 'safe', account: '000000000000', module: '/vendor.so', token: 'safe' }],
   onReady: () => supervisor.stop(),
   log: () => undefined,

@@ -20,7 +20,11 @@ const PAIR_BY_LISTENER = `
 const edits: readonly Edit[] = [
   // LANDLOCK_ACCESS_FS_MAKE_SYM.
   ['base/processes/landlock.ts', 'const CHANGE_FOLDER =', '$& (1n << 12n) |'],
-  ['keys/hsm-host/host.ts', '#deviceOf({ device }: RunRequest): Device {', '$& return JSON.parse(device.digest);'],
+  [
+    'keys/hsm-host/host.ts',
+    '#deviceOf({ device }: RunRequest): Device {',
+    '$& return JSON.parse(device.digest);',
+  ],
   ['keys/hsm-host/host-process.ts', "['--disable-sigusr1',", `$& '--import=${import.meta.url}',`],
   ['base/processes/socket-pair.ts', '  libc ??= loadLibc();', `${PAIR_BY_LISTENER}$&`],
   ['keys/seal/permit.ts', 'const folder = dirname(seal);', '$& writePermit(seal, change);'],
