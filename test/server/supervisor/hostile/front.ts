@@ -70,7 +70,10 @@ async function useDevice(settings: object): Promise<void> {
   const { csr } = await untilItWorks(() => host.call('describe', { hsmId }));
   const ca = makeCustomerCa();
   await host.call('initialize', { hsmId, certificate: ca.sign(csr), trustAnchor: ca.certificate });
-  const hsm = await HsmConnection.connect({ address, trust: { anchor: ca.certificate, clusterId, allowLocked: false } });
+  const hsm = await HsmConnection.connect({
+    address,
+    trust: { anchor: ca.certificate, clusterId, allowLocked: false },
+  });
   const admin = { user: 'admin', password: 'admin-password' };
   await hsm.call('activate', admin);
   await hsm.call('login', { ...admin, alone: false });
