@@ -180,9 +180,15 @@ test('the keeper gets a new unlock code, which is in no file of an administrator
   const tagged = Date.now();
   const TagList = [{ Key: 'lockholm:secrets-on', Value: 'keeper' }];
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList });
-  await waitFor('a backup under the new code', async () => ((await image())?.Created ?? 0) > tagged || undefined);
+  await waitFor(
+    'a backup under the new code',
+    async () => ((await image())?.Created ?? 0) > tagged || undefined,
+  );
   const [ask = ''] = /lockholm custody ask .*/.exec(output) ?? [];
-  assert.match(await run(`${ask} --profile shop`, { exitCode: 3 }), /quorum of 2 .*Wait until \d{4}-.*earlier backups/s);
+  assert.match(
+    await run(`${ask} --profile shop`, { exitCode: 3 }),
+    /quorum of 2 .*Wait until \d{4}-.*earlier backups/s,
+  );
 });
 
 test('after the loss of the machine, the host keeps running until the quorum approves the rest', async () => {

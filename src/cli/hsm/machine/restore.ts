@@ -83,7 +83,7 @@ export async function planMachineRestore(options: MachineRestoreOptions, { data,
 function awaitingApproval(
   error: unknown,
   { api, clusterId, secrets }: RestorePlan,
-  { restore, hsmsOn }: MachineRestoreOptions & { readonly hsmsOn: string | undefined },
+  { restore, hsmsOn }: { readonly restore: string; readonly hsmsOn: string | undefined },
 ): string {
   if (!(error instanceof ApprovalNeeded)) throw error;
   const flags = ['--secrets', restore, '--user', secrets.user];
