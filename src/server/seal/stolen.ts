@@ -1,6 +1,6 @@
 /** Notes what a stolen seal opens besides rows, before the rotation ends it. */
 
-import { getAuthorityCertificate } from '../platform/auth/stored-authority-row.ts';
+import { getAuthorityKeyHash } from '../platform/auth/stored-authority-row.ts';
 import { recordStolenSealEnded } from '../platform/auth/theft.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
@@ -10,7 +10,7 @@ import { hsmFamilies } from './rotation.ts';
 /** Does nothing unless a theft was reported. `rotated` is the present time, in ms since the epoch. */
 export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
   recordStolenSealEnded(rows, async () => {
-    const authority = await getAuthorityCertificate(rows);
+    const authority = await getAuthorityKeyHash(rows);
     return {
       rotated,
       families: await hsmFamilies(rows),

@@ -4,7 +4,7 @@ import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { isYes } from '../../../custody/levels.ts';
 import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
-import { getAuthorityCertificate } from '../../platform/auth/stored-authority-row.ts';
+import { getAuthorityKeyHash } from '../../platform/auth/stored-authority-row.ts';
 import type { Answer } from '../ask/ask.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { TheftParts } from '../collect/stolen.ts';
@@ -46,7 +46,7 @@ async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<re
       'The stolen seal is still in use, so the thief can open every new secret.',
       'lockholm seal show',
     );
-  else if (theft.authority !== undefined && theft.authority === (await getAuthorityCertificate(rows)))
+  else if (theft.authority !== undefined && theft.authority === (await getAuthorityKeyHash(rows)))
     add(
       'certificate authority',
       'The thief has the key of the authority of --tls auto, and can pose as the server.',

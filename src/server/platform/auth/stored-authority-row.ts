@@ -1,5 +1,6 @@
 /** The row with a copy of the local certificate authority. operator/tls/stored-authority.ts writes it. */
 
+import { hash, X509Certificate } from 'node:crypto';
 import type { Rows } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
 
@@ -13,6 +14,13 @@ interface AuthorityRow {
 export const authorityTable = settingTable.as<AuthorityRow>();
 export const AUTHORITY_ROW = 'tls-authority';
 
-/** Returns the certificate in PEM, or undefined if the server has never run with `--tls auto`. */
-export const getAuthorityCertificate = async (rows: Rows): Promise<string | undefined> =>
-  (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
+/**
+ * Returns the SHA-256 of the authority's public key in hexadecimal, which a renewal of its certificate does
+ * not change. It is undefined if the server has not run with `--tls auto`.
+ */
+export async function getAuthorityKeyHash(rows: Rows): Promise<string | undefined> {
+  const stored = await rows.get(authorityTable, AUTHORITY_ROW);
+  if (stored === undefined) return undefined;
+  const { publicKey } = new X509Certificate(stored.value.certificate);
+  return hash('sha256', publicKey.export({ format: 'der', type: 'spki' }), 'hex');
+}

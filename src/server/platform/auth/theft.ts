@@ -21,7 +21,7 @@ export interface Theft {
   readonly families?: readonly string[];
   /** Those that have been unattended, so that the thief has their storage key whatever their mode is now. */
   readonly openedFamilies?: readonly string[];
-  /** The certificate of the local certificate authority of that time, in PEM. */
+  /** The `getAuthorityKeyHash` of the local certificate authority of that time. */
   readonly authority?: string;
 }
 

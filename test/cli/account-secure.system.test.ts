@@ -1,0 +1,115 @@
+/** Under custodians, a tenant and a thief with the same access keys both try to take the account. */
+
+import assert from 'node:assert/strict';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
+import { loadProfile } from '../../src/cli/api-profile.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { temporaryFolder } from '../server/operator/node.ts';
+import type { S3Options } from '../server/services/s3/s3-raw.ts';
+import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
+import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';
+import { freeAddress } from '../support/free-address.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
+import { startServer } from '../support/server.ts';
+
+await fileNeedsOneServer('rotates the seal');
+const server = await startServer({ args: ['--listen', await freeAddress()] });
+const folder = await temporaryFolder();
+after(() => Promise.all([server.stop(), folder.remove()]));
+const { data } = server;
+const call = anyCaller(server);
+await establishCustodians(data);
+
+async function newTenant(Name: string, AccountId: string) {
+  const HOME = join(folder.path, Name);
+  await mkdir(HOME);
+  const env = {
+    HOME,
+    XDG_STATE_HOME: HOME,
+    AWS_CONFIG_FILE: join(HOME, 'config'),
+    AWS_SHARED_CREDENTIALS_FILE: join(HOME, 'credentials'),
+  };
+  const Recipient = (await lockholm(['account', 'join', '--new-key'], { env })).stdout.trim();
+  const made = await runApproved<{ EncryptedCredentials: string }>(data, 'CreateAccount', {
+    AccountId,
+    Name,
+    Recipient,
+  });
+  const { Code } = await callOperator(data, 'GetJoinCode', { AccountId });
+  await lockholm(['account', 'join', '-', '--code', Code], { env, input: made.EncryptedCredentials });
+  return {
+    AccountId,
+    Recipient,
+    as: (profile: string): Promise<S3Options> =>
+      loadProfile({ data: HOME, profile }, env).then(({ credentials }) => ({ credentials })),
+    async run(expectedCode: number, ...args: readonly string[]): Promise<string> {
+      console.error('TIME', Date.now()%1e6, args);
+      const { code, stdout, stderr } = await lockholm([...args, '--profile', Name], { env, cwd: HOME });
+      assert.equal(code, expectedCode, stdout + stderr);
+      return stdout + stderr;
+    },
+  };
+}
+
+const shop = await newTenant('shop', '111122223333');
+const partner = await newTenant('partner', '444455556666');
+const stolen = await shop.as('shop-root');
+const stolenDaily = await shop.as('shop');
+const works = async (as: S3Options) => (await call('kms:ListKeys', {}, as)).status === 200;
+const thiefsIdentity = await generateX25519Identity();
+const SECURE = ['account', 'secure', '--yes'];
+const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey', {}, stolen))).KeyMetadata;
+
+test('an approved rotation reports the theft, and the tenant’s check says what to do', async () => {
+  assert.match(await shop.run(1, ...SECURE), /reported no theft/);
+  const input = JSON.stringify(await approvedRequest(data, 'RotateSeal', { Stolen: true }));
+  const { stdout, stderr } = await lockholm(['custodians', 'run', '-', '--data', data], { input });
+  console.error('TIME rotated', Date.now()%1e6);
+  assert.match(stdout, /The theft is recorded/, stderr);
+  await callOperator(data, 'CreateCheckpoint', {});
+  assert.match(await shop.run(0, 'audit', 'verify'), /RotateSeal.*Approved by.*lockholm account secure/s);
+});
+
+test('the thief can neither open a new key nor have it encrypted to another recipient', async () => {
+  const added = { credentials: credentialsIn(succeeded(await call('iam:CreateAccessKey', {}, stolen))) };
+  const { EncryptedSecret } = JSON.parse(succeeded(await call('lockholm:CreateRecoveryKey', {}, stolen)));
+  assert.equal(await decryptWithIdentities(thiefsIdentity, EncryptedSecret), undefined);
+  for (const as of [stolen, added])
+    assert.match((await call('lockholm:SecureAccount', {}, as)).text, /StolenCredentialException/);
+
+  const Recipient = await identityToRecipient(thiefsIdentity);
+  succeeded(await call('lockholm:PutRootRecipient', { Recipient }, stolen));
+  assert.match((await call('lockholm:CreateRecoveryKey', {}, stolen)).text, /no recipient that custodians/);
+  await assert.rejects(
+    runApproved(data, 'CreateAccessKey', { AccountId: shop.AccountId }),
+    /thief may have set/,
+  );
+  assert.match(await shop.run(1, ...SECURE), /set it again with lockholm account recipient/);
+  await shop.run(0, 'account', 'recipient', shop.Recipient);
+});
+
+test('one command replaces the keys of both profiles, and rotates the KMS keys', async () => {
+  const Principal = { AWS: `arn:aws:iam::${partner.AccountId}:root` };
+  const AssumeRolePolicyDocument = policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal });
+  succeeded(await call('iam:CreateRole', { RoleName: 'partner', AssumeRolePolicyDocument }, stolen));
+
+  assert.match(await shop.run(3, ...SECURE), /KMS keys rotated: 1.*not secured yet.*role\/partner/s);
+  const all = [stolen, stolenDaily, await shop.as('shop-root'), await shop.as('shop')];
+  assert.deepEqual(await Promise.all(all.map(works)), [false, false, true, true]);
+  const { Rotations } = JSON.parse(succeeded(await call('kms:ListKeyRotations', { KeyId }, all[3])));
+  assert.equal(Rotations.length, 1);
+});
+
+test('a right is kept only with its code, and only if the thief has no key of the account that it admits', async () => {
+  const code = /--keep-rights (\w+)/.exec(await shop.run(3, ...SECURE))?.[1] ?? assert.fail();
+  assert.match(await shop.run(3, ...SECURE, '--keep-rights', code), /only after the owner of account 4444/);
+  assert.match(await partner.run(0, ...SECURE), /is secured/);
+  await shop.run(3, ...SECURE, '--keep-rights', '0'.repeat(32));
+  assert.match(await shop.run(0, ...SECURE, '--keep-rights', code), /is secured/);
+  assert.match((await shop.run(0, 'custody', 'report')).replace(/\s+/g, ' '), /Nothing remains to be done/);
+});
