@@ -48,7 +48,6 @@ async function newTenant(Name: string, AccountId: string) {
     as: (profile: string): Promise<S3Options> =>
       loadProfile({ data: HOME, profile }, env).then(({ credentials }) => ({ credentials })),
     async run(expectedCode: number, ...args: readonly string[]): Promise<string> {
-      console.error('TIME', Date.now()%1e6, args);
       const { code, stdout, stderr } = await lockholm([...args, '--profile', Name], { env, cwd: HOME });
       assert.equal(code, expectedCode, stdout + stderr);
       return stdout + stderr;
@@ -69,7 +68,6 @@ test('an approved rotation reports the theft, and the tenant’s check says what
   assert.match(await shop.run(1, ...SECURE), /reported no theft/);
   const input = JSON.stringify(await approvedRequest(data, 'RotateSeal', { Stolen: true }));
   const { stdout, stderr } = await lockholm(['custodians', 'run', '-', '--data', data], { input });
-  console.error('TIME rotated', Date.now()%1e6);
   assert.match(stdout, /The theft is recorded/, stderr);
   await callOperator(data, 'CreateCheckpoint', {});
   assert.match(await shop.run(0, 'audit', 'verify'), /RotateSeal.*Approved by.*lockholm account secure/s);
