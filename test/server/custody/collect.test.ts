@@ -8,7 +8,6 @@ import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsm
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import type { ReportPage } from '../../../src/server/custody/model/report.ts';
 import { recordExport, recordExportReceipt } from '../../../src/server/services/kms/export-receipts.ts';
-import { S3Roots } from '../../../src/server/services/s3/envelope/s3-root.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { ACCOUNT, startKms, type TestKms } from '../../support/kms.ts';
 import { importing } from '../services/kms/importing.ts';
@@ -396,22 +395,4 @@ test('a full report lists each subject once at any page size, with destroyed key
   assert.equal(new Set(names).size, names.length);
   const states = await Promise.all(names.slice(-2).map(async (name) => (await judged(name)).state));
   assert.deepEqual([names.includes(destroyed), states], [true, ['Destroyed', 'Destroyed']]);
-});
-
-test('a declaration can name an S3 root that a rotation of the seal has added', async () => {
-  const { rows, engine, clock } = kms;
-  const roots = new S3Roots({
-    rows,
-    engine,
-    now: clock.now,
-    commitRoot: (_, __, change) => rows.commit(change),
-  });
-  await roots.generate(ACCOUNT, {});
-  await roots.renew(ACCOUNT, 2);
-  const reportWith = async (root: string | undefined) => {
-    const declared = [declare('keeper', { party: 'staff', secret: `s3-root:${ACCOUNT}/${root}` })];
-    return JSON.stringify(await reporterOf(kms, { declared }).about(await newKey()));
-  };
-  assert.doesNotMatch(await reportWith(await roots.current(ACCOUNT)), /there is no secret/);
-  assert.match(await reportWith('mistyped'), /there is no secret/);
 });

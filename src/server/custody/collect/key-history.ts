@@ -79,7 +79,7 @@ export interface MaterialHistory {
 }
 
 export interface KeyHistory {
-  /** The key's ARN, the name of an account's S3 roots, oldest first, or the id of a cluster that is used directly. */
+  /** The key's ARN, the name of an account's S3 root, or the id of a cluster that is used directly. */
   readonly nameInFacts: string;
   readonly account: AccountId;
   readonly name?: KeyName;

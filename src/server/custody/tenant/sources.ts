@@ -140,8 +140,8 @@ function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly D
 const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
 
 /**
- * Returns the ids of the account's keys, materials, clusters, buckets and S3 roots, if a declaration could name
- * one.
+ * Returns the ids of the account's keys, materials, clusters, buckets and S3 roots, if a declaration could
+ * name one.
  */
 async function idParts(rows: Rows, declared: readonly Declared[]): Promise<ReadonlySet<string>> {
   const parts = new Set<string>();
