@@ -174,7 +174,8 @@ for (const { name: service, tables, resources } of services.filter(({ name }) =>
   test(`${service}: stored tags and encrypted values are declared by a resource type`, async () => {
     for (const table of tables) {
       const stored = JSON.stringify(await storedRows(table.name));
-      const { tags = 'none', encryptedUnder = 'none' } = resources.find((type) => type.table.name === table.name) ?? {};
+      const { tags = 'none', encryptedUnder = 'none' } =
+        resources.find((type) => type.table.name === table.name) ?? {};
       if (stored.includes('"wrapped":'))
         assert.notEqual(encryptedUnder, 'none', `the custody report would omit table ${table.name}`);
       if (/"tag(?:s|List)":[[{]{1,2}"/i.test(stored))

@@ -172,7 +172,10 @@ test('a new table has a migration that names it, so that an older Lockholm refus
 for (const { name, actionPrefix, model, tables, resources, operations, content } of services)
   test(`${name}: the definition is consistent, and on the compatibility page`, () => {
     for (const { type, table, tags, encryptedUnder } of resources) {
-      assert.ok(tables.some((each) => each.name === table.name), `the table of ${type} is not listed`);
+      assert.ok(
+        tables.some((each) => each.name === table.name),
+        `the table of ${type} is not listed`,
+      );
       assert.ok(
         tags === 'none' || tags.action.startsWith(`${actionPrefix}:`),
         `${type} is tagged with another service's action`,
