@@ -117,7 +117,8 @@ async function derivedSamples(
       ),
     };
   };
-  const creations = operations.filter(({ name }) => name.startsWith('Create'));
+  // CreateRecoveryKey succeeds only after a theft.
+  const creations = operations.filter(({ name }) => name.startsWith('Create') && name !== 'CreateRecoveryKey');
   for (const row of creations)
     succeeded(await call(`${service}:${row.name}`, inputOf(apiOf(row, 'sample'), row.name)));
   const [type] = resources;
