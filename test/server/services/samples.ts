@@ -118,7 +118,9 @@ async function derivedSamples(
     };
   };
   // CreateRecoveryKey succeeds only after a theft.
-  const creations = operations.filter(({ name }) => name.startsWith('Create') && name !== 'CreateRecoveryKey');
+  const creations = operations.filter(
+    ({ name }) => name.startsWith('Create') && name !== 'CreateRecoveryKey',
+  );
   for (const row of creations)
     succeeded(await call(`${service}:${row.name}`, inputOf(apiOf(row, 'sample'), row.name)));
   const [type] = resources;
