@@ -1,4 +1,4 @@
-/** The smaller rules of docs/internals/distrusting-the-front.md. hostile-front.system.test.ts has the others. */
+/** The rules of docs/internals/distrusting-the-front.md that need no sandbox to be tested. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,10 +6,14 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { declare } from '../../../src/cli/custody/declare.ts';
+import { HostClient } from '../../../src/keys/hsm-host/client.ts';
+import { Host } from '../../../src/keys/hsm-host/host.ts';
 import { runSlotProgram } from '../../../src/keys/seal/program.ts';
 import { configSection, credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { isFromFront } from '../../../src/server/startup/ipc.ts';
+import { reservePorts } from '../../support/free-address.ts';
 
 const data = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-test-')));
 after(() => rmSync(data, { recursive: true }));
@@ -51,4 +55,22 @@ test('custody declare does not edit the file of another program that the front n
   await once(front.listen(join(data, 'operator.sock')), 'listening');
   await assert.rejects(declare({ data, by: 'a' }, {}), /name it with --config/);
   assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
+});
+
+test('the front cannot give a running HSM another device, which would get its PIN', async (t) => {
+  const host = new Host({ data, log: () => undefined, requestSecret: () => undefined });
+  const front = new HostClient({ requestPair: () => undefined });
+  t.after(() => host.stop().finally(() => front.close()));
+  const [near, far] = await makePair();
+  host.attach(near);
+  front.attach(far);
+  await front.call('claim', {});
+  const ids = { hsmId: 'hsm-aaaaaaaaaaa', clusterId: 'cluster-aaaaaaaaaaa', family: 'cluster-aaaaaaaaaaa' };
+  const start = { bootstrap: 0, made: false, mode: 0, backupId: '', clusterCertificate: '' };
+  const lists = { members: [], peers: [], removed: [], clientNetworks: [] };
+  const request = { ...ids, ...start, ...lists, address: '127.0.0.1', port: await reservePorts() };
+  const run = (name: string) => front.call('run', { ...request, device: { name, account: '000000000000' } });
+  await run('safe');
+  await run('safe');
+  await assert.rejects(run('other'), /has another device/);
 });
