@@ -1,5 +1,9 @@
-import { lstatSync } from 'node:fs';
+import { lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { parse } from 'yaml';
+import { isWithin } from '../base/files/disks.ts';
 import { SettingsError } from '../server/settings/problems.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
@@ -16,12 +20,77 @@ export function asUsageError<T>(read: () => T): T {
 }
 
 /**
- * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or
- * ./lockholm.yaml. The last must belong to this user or to root, because another user could plant one in a
- * shared folder.
+ * The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification,
+ * "XDG_CONFIG_HOME".
  */
-export function findSettingsFile(flag: string | undefined): string | undefined {
-  return flag ?? process.env.LOCKHOLM_CONFIG ?? (isOwnFile(DEFAULT_FILE) ? DEFAULT_FILE : undefined);
+export const userSettingsLink = (): string =>
+  resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
+
+/** Returns the places of the settings that `lockholm init` writes. A user may have no home folder. */
+export const installedPlaces = (): readonly string[] =>
+  process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
+
+/**
+ * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or
+ * ./lockholm.yaml. Settings name programs to run. So the last is ignored unless it belongs to this user or to
+ * root, and causes a Failure if a server's front could have written it.
+ */
+export function findSettingsFile(flag: string | undefined, env = process.env): string | undefined {
+  const named = flag ?? env.LOCKHOLM_CONFIG;
+  if (named !== undefined || !isOwnFile(DEFAULT_FILE)) return named;
+  if (!isInFolderOfFront(env)) return DEFAULT_FILE;
+  throw new Failure(
+    `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an intruder could have put it there. ` +
+      'Run this command in another folder. If you wrote that file, move it elsewhere and name it with --config.',
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Whether the current folder is in a server's `data`, `backup` or `lone-snapshots`. The front could remove
+ * any mark from those, so this asks the settings that it cannot write: the environment, the files of
+ * `lockholm init`, and files in the folders above.
+ */
+function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
+  const here = process.cwd();
+  const files = [...installedPlaces()];
+  for (let folder = here; folder !== dirname(folder); folder = dirname(folder))
+    files.push(join(dirname(folder), DEFAULT_FILE));
+  const ofEnvironment = frontFolders(here, {
+    seal: env.LOCKHOLM_SEAL,
+    data: env.LOCKHOLM_DATA,
+    backup: env.LOCKHOLM_BACKUP,
+    'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
+  });
+  const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
+  return [...ofEnvironment, ...ofFiles.flatMap(frontFoldersOfFile)].some((folder) => isWithin(here, folder));
+}
+
+/** Without the setting `seal`, the seal is in the data folder, and a planted file gains the front nothing. */
+function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
+  if (!settings.seal) return [];
+  return [settings.data ?? 'data', settings.backup, settings['lone-snapshots']].flatMap((path) =>
+    typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
+  );
+}
+
+/** The file need not be valid by itself, because a server may add flags. */
+function frontFoldersOfFile(file: string): readonly string[] {
+  try {
+    return frontFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
+  } catch (error) {
+    // The sandbox lets the front change the mode of its user's files, so this one may name any folder.
+    const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
+    return isDenied && statSync(file).uid === process.getuid?.() ? ['/'] : [];
+  }
+}
+
+function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
 }
 
 /** Whether `ours` is the settings file that a server has reported. `servers` is empty if it reads none. */

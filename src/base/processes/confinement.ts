@@ -2,7 +2,9 @@
  * Starts a process in the kernel's sandbox: docs/internals/decisions/confinement.md. The parent describes
  * what the process needs, and launch.ts turns that into rules.
  */
-import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, type IOType, spawn, spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { isatty } from 'node:tty';
 import { programFile } from '../program-file.ts';
 
 /**
@@ -71,7 +73,7 @@ export function spawnConfined(
   { flags, argv, env, stdout }: NodeProgram,
   launcher = programFile('base/processes/launcher'),
 ): ChildProcess {
-  const stdio: SpawnOptions['stdio'] = ['ignore', stdout, 'inherit', 'ipc'];
+  const stdio: (IOType | 'ipc')[] = ['ignore', stdout, 'inherit', 'ipc'];
   if (plan === undefined || process.platform !== 'linux')
     return spawn(process.execPath, [...flags, ...argv], { env, stdio });
   if (isLandlockFatal) {
@@ -81,10 +83,35 @@ export function spawnConfined(
   // If the launcher opened the channel, it would consume the program's first messages. Node appends its own
   // NODE_CHANNEL_FD to the environment, and getenv(3) returns the first, so this empty one hides the channel.
   const launcherEnv = { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) };
-  const child = spawn(process.execPath, [...flags, launcher, ...argv], { env: launcherEnv, stdio });
-  return child.once('exit', (_code, signal) => {
-    // A hostile program can send itself this signal, so only a launcher without a program is believed.
-    if (signal === 'SIGSYS')
-      isLandlockFatal = spawnSync(process.execPath, [...flags, launcher], { env }).signal === 'SIGSYS';
+  const child = spawn(process.execPath, [...flags, launcher, ...argv], {
+    env: launcherEnv,
+    // With a descriptor of the terminal, the program could read what is typed, and type into the shell.
+    stdio: stdio.map((each, fd) => (each === 'inherit' && isatty(fd) ? 'pipe' : each)),
   });
+  child.stdout?.on('data', relayTo(1));
+  child.stderr?.on('data', relayTo(2));
+  return child.once('exit', (_code, signal) => {
+    if (signal === 'SIGSYS') isLandlockFatal = isKilledByFilter([...flags, launcher], env);
+  });
+}
+
+const relayTo = (fd: number) => (chunk: Buffer) => {
+  try {
+    writeFileSync(fd, chunk);
+  } catch {
+    // The terminal was closed, and the server is stopping.
+  }
+};
+
+/** What a launcher without a plan prints before and after it asks for Landlock. */
+export const TRIAL = { before: 'asking\n', after: 'survived\n' } as const;
+
+/**
+ * A hostile front can send SIGSYS to itself, and below ABI 6 to any launcher, in order to have its successor
+ * started without a sandbox. But only a filter's signal cannot be caught. So this runs a launcher without a
+ * plan, which catches the signal, and believes only a death between its two lines.
+ */
+function isKilledByFilter(args: readonly string[], env: NodeProgram['env']): boolean {
+  const { signal, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+  return signal === 'SIGSYS' && stdout === TRIAL.before;
 }

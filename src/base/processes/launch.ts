@@ -3,7 +3,7 @@
  * calling thread, and Node has others from its start. `execve` ends those, so every thread of the program is
  * restricted.
  */
-import { closeSync, constants, openSync, rmSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, rmSync, writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
 import { withoutWarnings } from '../ffi.ts';
@@ -12,6 +12,7 @@ import {
   type LaunchPlan,
   PLAN_VARIABLE,
   RESULT_VARIABLE,
+  TRIAL,
   UNCONFINED,
 } from './confinement.ts';
 import { keepAcrossExec, landlockAbi, restrictThread } from './landlock.ts';
@@ -20,10 +21,10 @@ import { openRules } from './ruleset.ts';
 const CHANNEL_FD = 3;
 
 /** Uses Landlock's rights up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
-export async function launch(abi = landlockAbi()): Promise<void> {
+export async function launch(limit?: number): Promise<void> {
   const { [PLAN_VARIABLE]: plan, ...env } = process.env;
-  // The parent only wants to see whether this process survives asking for the ABI.
-  if (plan === undefined) return;
+  if (plan === undefined) return tryAsking();
+  const abi = limit ?? landlockAbi();
   const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);
   keepAcrossExec(CHANNEL_FD);
   withoutWarnings(() =>
@@ -33,6 +34,14 @@ export async function launch(abi = landlockAbi()): Promise<void> {
       [RESULT_VARIABLE]: JSON.stringify(result),
     }),
   );
+}
+
+/** Shows the parent whether a filter kills a process that asks for the ABI. */
+function tryAsking(): void {
+  process.on('SIGSYS', () => undefined);
+  writeSync(1, TRIAL.before);
+  landlockAbi();
+  writeSync(1, TRIAL.after);
 }
 
 async function confine(plan: LaunchPlan, abi: number): Promise<Confinement> {
@@ -60,10 +69,15 @@ function canOpen(path: string, flags: number): boolean {
   }
 }
 
-/** A file that is missing or read-only can still be replaced by a process that can write to its folder. */
+/**
+ * A file that is missing or read-only can still be replaced by a process that can write to its folder, or
+ * create that folder.
+ */
 function canWrite(path: string): boolean {
   if (canOpen(path, constants.O_WRONLY)) return true;
-  const trial = join(dirname(path), `.lockholm-trial-${process.pid}`);
+  let folder = dirname(path);
+  while (!existsSync(folder)) folder = dirname(folder);
+  const trial = join(folder, `.lockholm-trial-${process.pid}`);
   if (!canOpen(trial, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL)) return false;
   rmSync(trial, { force: true });
   return true;

@@ -5,12 +5,17 @@
  * folder, and through the folder that its link leads to. But Landlock cannot hide one file of a granted
  * folder. If that folder has a seal, the file alone is granted, and its renewal takes a new process. Likewise
  * a system folder that has a seal is granted entry by entry.
+ *
+ * The front can disturb the search for seals before its own restart. It can close a folder with chmod(2),
+ * which Landlock allows, or delay the search with a million files. So a seal counts as present unless the
+ * search shows that it is not.
  */
 import { openSync, readFileSync } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isWithin } from '../files/disks.ts';
+import { isMissingFile } from '../files/missing-files.ts';
 import { programFolder } from '../program-file.ts';
 import type { Access, LaunchPlan, Need } from './confinement.ts';
 import type { Rule } from './landlock.ts';
@@ -59,15 +64,31 @@ async function find({ path, access }: Place): Promise<Found[]> {
     : [{ path: real, access, isFolder: stats.isDirectory() }];
 }
 
-/** Returns the real paths of the existing files whose paths start with this one. */
+/**
+ * Returns the real paths of the files whose paths start with this one. They include the path itself unless it
+ * is certainly missing. One attempt decides that, because the front could change a mode between two.
+ */
 async function findSecrets(path: string): Promise<readonly string[]> {
-  const names = await readdir(dirname(path)).catch(() => [basename(path)]);
-  const paths = names
-    .filter((name) => name.startsWith(basename(path)))
-    .map((name) => join(dirname(path), name));
-  const found = await Promise.all(places('file', ...paths).map(find));
-  return found.flat().flatMap((each) => (each.isFolder ? [] : each.path));
+  const names = await readdir(dirname(path)).catch(() => []);
+  const others = names.filter((name) => name.startsWith(basename(path)) && name !== basename(path));
+  const paths = [path, ...others.map((name) => join(dirname(path), name))];
+  return (await Promise.all(paths.map(locateSecret))).flat();
 }
+
+async function locateSecret(path: string): Promise<readonly string[]> {
+  try {
+    const real = await realpath(path);
+    return (await stat(real)).isDirectory() ? [] : [real];
+  } catch (error) {
+    return isMissingFile(error) ? [] : [await resolvePartly(path)];
+  }
+}
+
+/** Resolves the links in as much of a path as can be searched. */
+const resolvePartly = (path: string): Promise<string> =>
+  realpath(path).catch(async () =>
+    path === '/' ? path : join(await resolvePartly(dirname(path)), basename(path)),
+  );
 
 const hasSecret = (folder: string, secrets: readonly string[]): boolean =>
   secrets.some((secret) => isWithin(secret, folder));
@@ -77,7 +98,7 @@ async function withoutSecrets(place: Found, secrets: readonly string[]): Promise
   if (!hasSecret(place.path, secrets)) return [place];
   if (!place.isFolder) return [];
   const kept: Found[] = [];
-  for (const entry of await readdir(place.path, { withFileTypes: true })) {
+  for (const entry of await readdir(place.path, { withFileTypes: true }).catch(() => [])) {
     const path = join(place.path, entry.name);
     if (entry.isSymbolicLink() || secrets.some((secret) => dirname(secret) === path)) continue;
     kept.push(...(await withoutSecrets({ ...place, path, isFolder: entry.isDirectory() }, secrets)));
@@ -90,9 +111,11 @@ async function placesFor(need: Need, secrets: readonly string[]): Promise<readon
   if (need.access !== 'file') return found;
   // An init file can be a folder of them.
   if (found[0]?.isFolder) return [{ ...found[0], access: 'list' }];
+  // A secret whose search took too long has its links unresolved, so both forms of a path are compared.
+  const isSafe = ({ path }: Place) => !hasSecret(path, secrets);
   const folders = places('file', ...[need, ...found].map(({ path }) => dirname(path)));
-  const foundFolders = (await Promise.all(folders.map(find))).flat();
-  return [...found, ...foundFolders.filter(({ path }) => !hasSecret(path, secrets))];
+  if (!isSafe({ ...need, path: dirname(need.path) })) return found;
+  return [...found, ...(await Promise.all(folders.map(find))).flat().filter(isSafe)];
 }
 
 /** O_PATH in open(2), on x86-64 and arm64. It needs no permission on the file itself. */
@@ -108,14 +131,16 @@ function openRule({ path, access, isFolder }: Found): readonly Rule[] {
 
 /** Returns the rules, the files that the plan's secrets stand for, and the paths of needs with a rule. */
 export async function openRules(plan: LaunchPlan) {
-  const foundSecrets = await Promise.all(plan.secrets.map((path) => orElse(findSecrets(path), [])));
-  const secrets = [...new Set(foundSecrets.flat())];
+  const searches = await Promise.all(plan.secrets.map((path) => orElse(findSecrets(path), undefined)));
+  const found = [...new Set(searches.flatMap((paths) => paths ?? []))];
+  const secrets = [...found, ...plan.secrets.filter((_, index) => searches[index] === undefined)];
   const common = (await Promise.all(commonPlaces().map(find))).flat();
   const allowed = await Promise.all(common.map((place) => withoutSecrets(place, secrets)));
   const needed = await Promise.all(plan.needs.map((need) => orElse(placesFor(need, secrets), [])));
   return {
     rules: [...allowed, ...needed].flat().flatMap(openRule),
-    secrets,
+    // The others may be on a mount that hangs, where an attempt to open them would never end.
+    secrets: found,
     granted: plan.needs.filter((_, index) => needed[index]?.length).map(({ path }) => path),
   };
 }

@@ -15,7 +15,7 @@ import { askServer, OperatorFailure } from '../operator-client.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { asUsageError, DEFAULT_FILE, isOwnFile, isSameFile } from '../settings-file.ts';
+import { asUsageError, DEFAULT_FILE, findSettingsFile, isSameFile } from '../settings-file.ts';
 import { isTenant } from './connection.ts';
 import { DeclarationsFile } from './declarations-file.ts';
 import { declareAsTenant } from './declare-tenant.ts';
@@ -92,7 +92,7 @@ export async function declare(
   env: Readonly<NodeJS.ProcessEnv>,
   on: Terminal = terminal,
 ): Promise<void> {
-  const named = options.config ?? env.LOCKHOLM_CONFIG ?? (isOwnFile(DEFAULT_FILE) ? DEFAULT_FILE : undefined);
+  const named = findSettingsFile(options.config, env);
   const file = named === undefined ? undefined : await DeclarationsFile.open(resolve(named));
   const { LOCKHOLM_CONFIG: _, ...others } = env;
   const flags = { config: file?.isNew ? undefined : named, data: options.data };

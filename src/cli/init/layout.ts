@@ -1,9 +1,9 @@
 /** Where `lockholm init` puts its files. */
 import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { programFolder } from '../../base/program-file.ts';
-import { DEFAULT_FILE, isOwnFile, SYSTEM_FILE } from '../settings-file.ts';
+import { DEFAULT_FILE, installedPlaces, isOwnFile, SYSTEM_FILE } from '../settings-file.ts';
 
 export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
 
@@ -41,21 +41,13 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
 });
 
 /**
- * The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification,
- * "XDG_CONFIG_HOME".
- */
-export const userSettingsLink = (): string =>
-  resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
-
-/**
  * Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another
  * server's. Only the program of their service finds them: a clone, or a project's copy, must not reach real
  * data by accident.
  */
 export function findInstalledFile(): string | undefined {
   if (existsSync(join('data', 'VERSION'))) return undefined;
-  const hasHome = process.env.XDG_CONFIG_HOME || process.env.HOME;
-  for (const place of [...(hasHome ? [userSettingsLink()] : []), SYSTEM_FILE]) {
+  for (const place of installedPlaces()) {
     try {
       const path = realpathSync(place);
       accessSync(path, constants.R_OK);

@@ -23,7 +23,7 @@ import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print } from '../output.ts';
 import { runAsService, whileServing } from './first-start.ts';
-import { userSettingsLink } from './layout.ts';
+import { userSettingsLink } from '../settings-file.ts';
 import type { Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';

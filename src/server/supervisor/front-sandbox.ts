@@ -25,9 +25,9 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
   ];
   return {
     needs,
-    secrets: [...new Set([seal, ...copies])],
+    secrets: [...new Set([seal, join(dirname(seal), 'next-seal'), ...copies])],
     // Without a settings file, a reload reads one that appears in the working folder.
-    trusted: [resolve(settingsFile ?? 'lockholm.yaml'), programFile('main'), process.execPath, ...profile()],
+    trusted: [resolve(settingsFile ?? 'lockholm.yaml'), programFile('main'), process.execPath, ...profile(), ...savedClusters()],
   };
 }
 
@@ -38,6 +38,12 @@ function profile(): readonly string[] {
   } catch {
     return [];
   }
+}
+
+/** A saved profile names an HSM and the file whose content commands send to it as a password. */
+function savedClusters(): readonly string[] {
+  const { XDG_STATE_HOME: state } = process.env;
+  return state ? [resolve(state, 'lockholm', 'clusters')] : [];
 }
 
 /** The volume host has a part of the front's rights, so the front's measurement covers it too. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { chownSync, statSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { findSettingsFile } from '../../../src/cli/settings-file.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -23,4 +24,36 @@ test('another user’s ./lockholm.yaml is read only if it is named', async (t) =
   else t.mock.method(process as { getuid(): number }, 'getuid', () => uid + 1);
   assert.equal(findSettingsFile(undefined), undefined);
   assert.equal(findSettingsFile(FILE), FILE);
+});
+
+test('a ./lockholm.yaml that a server’s front could have written is read only if it is named', async (t) => {
+  const folder = await temporaryFolder();
+  const before = process.cwd();
+  t.after(() => {
+    process.chdir(before);
+    return folder.remove();
+  });
+  const path = (...names: readonly string[]) => join(folder.path, ...names);
+  const findIn = (name: string, env = {}) => {
+    mkdirSync(path(name), { recursive: true });
+    process.chdir(path(name));
+    writeFileSync(FILE, 'seal-command: evil');
+    return findSettingsFile(undefined, env);
+  };
+  const refusal = /an intruder could have put it there/;
+
+  const container = { LOCKHOLM_DATA: path('volume'), LOCKHOLM_SEAL: path('seal') };
+  assert.throws(() => findIn('volume', container), refusal);
+  assert.equal(findSettingsFile(FILE, container), FILE);
+  assert.equal(findIn('volume', { LOCKHOLM_DATA: path('volume') }), FILE);
+
+  mkdirSync(path('server'));
+  writeFileSync(path('server', FILE), 'seal: seal/seal\nbackup: backup\nlone-snapshots: ../snapshots');
+  for (const name of ['server/data', 'server/backup/points']) assert.throws(() => findIn(name), refusal);
+  assert.equal(findIn('server/other'), FILE);
+
+  mkdirSync(path('config', 'lockholm'), { recursive: true });
+  symlinkSync(path('server', FILE), path('config', 'lockholm', FILE));
+  t.mock.property(process, 'env', { XDG_CONFIG_HOME: path('config') });
+  assert.throws(() => findIn('snapshots'), refusal);
 });
