@@ -39,6 +39,11 @@ test('an approver sees that a key was renamed, or would be read in clear', () =>
   assert.match(exportOf({ ...key, firstLabel: '' }), /first name is NOT KNOWN/);
 });
 
+test('an approver is warned that an unwrapped key may be another key under a new name', () => {
+  assert.match(exportOf({ ...key, origin: 'unwrapped' }), /may have the value of ANY key/);
+  assert.doesNotMatch(exportOf(key), /ANY key/);
+});
+
 test('only a wrapping key that was generated inside is called safe', () => {
   assert.match(exportOf(key, { ...key, neverExtractable: true }), /has never been extractable/);
   assert.match(exportOf(key, key), /may have copies outside/);

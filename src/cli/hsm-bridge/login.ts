@@ -4,6 +4,7 @@ import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/me
 import { CKA } from '../../keys/pkcs11/constants.ts';
 import type { BridgedCluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';
+import type { Wanted } from './rpc/attributes.ts';
 
 /** Only these calls are repeated after a lost reply. Repeating another could create a second key. */
 const repeatable: ReadonlySet<MessageName> = new Set([
@@ -19,6 +20,25 @@ const repeatable: ReadonlySet<MessageName> = new Set([
 const MAX_ATTEMPTS = 3;
 /** How long the result of a check is reused. */
 const CHECK_MS = 1000;
+/** How long a key's value waits for the call that follows the query of its size. */
+const UNDELIVERED_MS = 10_000;
+const secretTypes: readonly number[] = [
+  CKA.VALUE,
+  CKA.PRIVATE_EXPONENT,
+  CKA.PRIME_1,
+  CKA.PRIME_2,
+  CKA.EXPONENT_1,
+  CKA.EXPONENT_2,
+  CKA.COEFFICIENT,
+];
+
+interface Reading {
+  readonly handle: string;
+  readonly types: readonly number[];
+  readonly reply: ReplyOf<'getAttributes'>;
+  /** In the time of `performance.now`. */
+  readonly until: number;
+}
 
 export class Login {
   readonly #cluster: BridgedCluster;
@@ -27,6 +47,7 @@ export class Login {
   #route: Route;
   #reconnecting: Promise<Route> | undefined;
   #lastCheck: { readonly of: string; readonly size: number; readonly until: number } | undefined;
+  #undelivered: Reading | undefined;
 
   private constructor(cluster: BridgedCluster, credentials: Credentials, route: Route) {
     this.#cluster = cluster;
@@ -45,7 +66,10 @@ export class Login {
 
   /** Calls an HSM of the cluster. Rejects with HsmError or CallError. */
   async call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
-    if (!repeatable.has(name)) this.#lastCheck = undefined;
+    if (!repeatable.has(name)) {
+      this.#lastCheck = undefined;
+      this.#undelivered = undefined;
+    }
     for (let attempt = 1; ; attempt += 1) {
       const { connection } = this.#route.connection.open ? this.#route : await this.#reconnect();
       try {
@@ -76,9 +100,38 @@ export class Login {
     return size;
   }
 
+  /**
+   * Reads attributes of an object. Applications first ask for a value's size, and then for the value. For a
+   * key, each call to the HSM is an export, which spends an approval of the quorum. So a value that did not
+   * fit into the application's buffer is kept for the second call.
+   */
+  async attributes(handle: string, wanted: readonly Wanted[]): Promise<ReplyOf<'getAttributes'>> {
+    const types = [...new Set(wanted.map(({ type }) => type))];
+    if (!types.some((type) => secretTypes.includes(type))) return this.call('getAttributes', { handle, types });
+    const reading = this.#takeUndelivered(handle, types) ?? {
+      handle,
+      types,
+      reply: await this.call('getAttributes', { handle, types }),
+      until: performance.now() + UNDELIVERED_MS,
+    };
+    const sizeOf = (type: number): number =>
+      reading.reply.attributes.find((each) => each.type === type)?.value.length ?? 0;
+    if (wanted.some(({ type, capacity }) => secretTypes.includes(type) && capacity < sizeOf(type)))
+      this.#undelivered = reading;
+    return reading.reply;
+  }
+
+  #takeUndelivered(handle: string, types: readonly number[]): Reading | undefined {
+    const kept = this.#undelivered;
+    this.#undelivered = undefined;
+    const isCurrent = kept?.handle === handle && performance.now() < kept.until;
+    return isCurrent && types.every((type) => kept.types.includes(type)) ? kept : undefined;
+  }
+
   /** The HSM deletes the session objects when the connection closes. */
   close(): void {
     this.#credentials = undefined;
+    this.#undelivered = undefined;
     this.#route.connection.close();
   }
 

@@ -277,9 +277,9 @@ test('three members converge, even when two make concurrent changes', async () =
       refusal(admin.call('changePassword', { user: 'same', password: `password-${i}` })),
     ),
   );
-  // A change is refused if another one arrives while the password is hashed.
+  // A change is refused if another one arrives while the password is hashed, or wins afterwards.
   assert.ok(ends.includes('done'));
-  assert.ok(ends.every((end) => end === 'done' || end === 'state'));
+  assert.ok(ends.every((end) => end === 'done' || end === 'state' || end === 'busy'));
   const users = await Promise.all([one, other, third].map((hsm) => cluster.login(hsm)));
   const made = await Promise.all(users.map((user) => newKey(user)));
   for (const user of users)

@@ -57,6 +57,29 @@ test('an administrator whose creation began before the quorum is not created aft
   await assert.rejects(creation, { code: 'busy' });
 });
 
+test('a change that another member undoes at the same time is not reported as done', async (t) => {
+  const { hsm, call } = await activeHsm();
+  const { vault, parts } = hsm;
+  await call('createUser', { ...credentialsOf('mallory'), role: 0 });
+  await call('replaceUnlockCode', {});
+  const { cluster } = hsm;
+  const mallory = vault.get('user', 'mallory') ?? assert.fail();
+  // The other member's changes arrive before its acknowledgement, and win.
+  t.mock.method(parts.peers, 'broadcast', async () => {
+    vault.put('cluster', 'cluster', cluster);
+    vault.put('user', 'mallory', mallory);
+    return new Set<string>();
+  });
+  const changes = [
+    () => call('confirmUnlockCode', { unlockKey: cluster.unlockKey }),
+    () => call('replaceUnlockCode', {}),
+    () => call('setMode', { mode: 1 - cluster.mode }),
+    () => call('changePassword', credentialsOf('mallory', 'reset')),
+    () => call('deleteUser', { user: 'mallory' }),
+  ];
+  for (const change of changes) await assert.rejects(change(), { code: 'busy' });
+});
+
 test('both slots of the superblock have the field that makes version 0.3.0 halt', async () => {
   const { local } = await withQuorum();
   for (const slot of ['slot-a', 'slot-b'] as const)

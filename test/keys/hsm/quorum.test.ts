@@ -72,12 +72,14 @@ test('an export needs two administrators, happens once, and its receipt and the 
 test('a PKCS #11 application is rejected, and the bridge logs the id of its request', async () => {
   const bridge = bridgeTo(cluster);
   await using app = new TestApplication(bridge.cluster);
-  const wanted = Buffer.concat([u32(1), u32(CKA.VALUE), u32(32)]);
+  const wanted = (capacity: number) => Buffer.concat([u32(1), u32(CKA.VALUE), u32(capacity)]);
   const session = await app.login();
-  const read = () => app.result('C_GetAttributeValue', session, Buffer.from(key, 'hex'), wanted);
+  const read = (capacity = 32) =>
+    app.result('C_GetAttributeValue', session, Buffer.from(key, 'hex'), wanted(capacity));
   assert.equal(await read(), 'CKR_FUNCTION_REJECTED');
   const id = /lockholm hsm approve (\w+)/.exec(bridge.log.join('\n'))?.[1] ?? '';
   for (const each of [admin, bea]) await each.call('approveRequest', { id });
+  assert.equal(await read(0), 'CKR_OK', 'the query of the size leaves the value for the next call');
   assert.deepEqual([await read(), await read()], ['CKR_OK', 'CKR_FUNCTION_REJECTED']);
 });
 

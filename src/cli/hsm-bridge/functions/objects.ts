@@ -64,8 +64,7 @@ export const objectFunctions = {
   }),
 
   C_GetAttributeValue: inSession(24, [handle, wanted], [found], async ({ application }, handle, wanted) => {
-    const types = [...new Set(wanted.map(({ type }) => type))];
-    const { attributes, sensitive } = await application.hsm.call('getAttributes', { handle, types });
+    const { attributes, sensitive } = await application.hsm.attributes(handle, wanted);
     const lookUp = (type: number): Found['value'] =>
       attributes.find((each) => each.type === type)?.value ??
       (sensitive.includes(type) ? 'CKR_ATTRIBUTE_SENSITIVE' : 'CKR_ATTRIBUTE_TYPE_INVALID');

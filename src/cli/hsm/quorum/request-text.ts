@@ -40,6 +40,10 @@ function wrappingKeyLines(key: KeyShown): readonly string[] {
   ];
 }
 
+/** Unwrapping or deriving a key again gives it a new handle, lineage and first label. */
+const MAY_BE_ANOTHER_KEY =
+  'Its name proves nothing: it may have the value of ANY key that was wrapped or derived before.';
+
 function exportWording({
   key,
   mechanism,
@@ -48,13 +52,19 @@ function exportWording({
   const [who, ...more] = recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient);
   return {
     purpose: `export the key ${keyText(key)}`,
-    details: [`Recipient: ${who}`, ...more, ...(recipient === undefined ? [] : [`Mechanism: ${mechanism}`])],
+    details: [
+      ...(key.origin === 'unwrapped' || key.origin === 'derived' ? [MAY_BE_ANOTHER_KEY] : []),
+      `Recipient: ${who}`,
+      ...more,
+      ...(recipient === undefined ? [] : [`Mechanism: ${mechanism}`]),
+    ],
     risk: EXPORT_GIVES_UP,
   };
 }
 
 const ONE_PERSON_TWICE =
-  'The requester knows this password, and could then approve under two names. Check that another person takes it over.';
+  'The requester knows this password, and could at once approve under two names. Approve only when its owner is ready\n' +
+  'to change it, and check afterwards that the owner has done so.';
 
 function wordingOf(action: PendingRequest['action']): Wording {
   switch (action.type) {

@@ -1,9 +1,10 @@
 import { createPublicKey, randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';
 import { certificateFingerprint, identityFingerprint, parseCertificate } from '../protocol/chain.ts';
-import { HsmError } from '../protocol/errors.ts';
+import { HsmError, membersDown } from '../protocol/errors.ts';
 import { MAX_PIN, modes, tamperAnswers } from '../protocol/values.ts';
 import { CODE_SIZE, formatCode } from '../unlock/code.ts';
 import { publicUnlockKey, unlockKeyOf } from '../unlock/wraps.ts';
@@ -23,6 +24,8 @@ type Names =
   | 'zeroize'
   | 'readAudit';
 
+type Cluster = ValueOf<'cluster'>;
+
 export interface ClusterHooks {
   /** Rewrites the store if its credentials have changed. */
   clusterChanged(): void;
@@ -39,11 +42,17 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
    * Changes the cluster object, then the store. After an interruption between the two, the next start
    * rewrites the store. Callers MUST require all members: the object is replaced whole, so an outdated one
    * would bring back a former key, unlock code or mode.
+   *
+   * So can a concurrent change on another member, which one administrator can provoke. A member sends its own
+   * changes before it acknowledges this one, so the winner is known afterwards. Rejects with `busy` if this
+   * change has lost.
    */
-  const change = (changed: Partial<ValueOf<'cluster'>>): Promise<readonly string[]> => {
+  const change = async (changed: Partial<Cluster>): Promise<readonly string[]> => {
     const before = hsm.cluster;
-    return hsm.commit(() => {
+    let stored = before;
+    const missed = await hsm.commit(() => {
       vault.put('cluster', 'cluster', { ...before, ...changed });
+      stored = hsm.cluster;
       try {
         hooks.clusterChanged();
       } catch (error) {
@@ -52,6 +61,10 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
         throw error;
       }
     });
+    const names = Object.keys(changed) as (keyof Cluster)[];
+    if (!names.every((name) => isDeepStrictEqual(hsm.cluster[name], stored[name])))
+      throw new HsmError('busy', 'another member changed the cluster at the same time');
+    return missed;
   };
 
   return {
@@ -87,7 +100,9 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       if (!Buffer.from(unlockKey).equals(hsm.cluster.unlockKey))
         throw new HsmError('wrong-credential', 'the unlock code is not the new one of the cluster');
       audit.write('CONFIRM_UNLOCK_CODE', { user });
-      await change({ formerUnlockKey: Buffer.alloc(0) });
+      const missed = await change({ unlockKey: hsm.cluster.unlockKey, formerUnlockKey: Buffer.alloc(0) });
+      // Such a member still accepts the former code, and may have a change that restores it everywhere.
+      if (missed.length > 0) throw membersDown(missed);
       return {};
     },
 
@@ -98,11 +113,7 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       const replaced = newClusterKey(hsm.cluster, members);
       const clusterKey = keyFingerprint(replaced.key);
       audit.write('REPLACE_CLUSTER_KEY', { user, details: { clusterKey } });
-      const notReached = await change(replaced);
-      // A concurrent change of the cluster object on another member may have won.
-      if (keyFingerprint(hsm.cluster.key) !== clusterKey)
-        throw new HsmError('busy', 'another member changed the cluster at the same time');
-      return { clusterKey, notReached };
+      return { clusterKey, notReached: await change(replaced) };
     },
 
     async renewCertificate(given, { user }) {
@@ -114,10 +125,7 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       };
       audit.write('RENEW_CERTIFICATE', { user, details });
       const { succession = { certificates: '', members: [] } } = hsm.cluster;
-      const notReached = await change({ succession, renewal });
-      if (hsm.cluster.renewal?.certificate !== renewal.certificate)
-        throw new HsmError('busy', 'another member changed the cluster at the same time');
-      return { notReached };
+      return { notReached: await change({ succession, renewal }) };
     },
 
     async setMode({ mode }, { user }) {

@@ -1,5 +1,5 @@
 /** The handlers that set the quorum, and that list and approve pending requests. */
-import { HsmError, membersDown } from '../protocol/errors.ts';
+import { HsmError } from '../protocol/errors.ts';
 import { REQUESTS_PAGE } from '../protocol/quorum.ts';
 import { MAX_QUORUM } from '../protocol/values.ts';
 import { describeQuorum, requireAdministratorsFor } from '../quorum/administrators.ts';
@@ -30,7 +30,12 @@ export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
         audit.write('SET_QUORUM', { user: session.user, details: { size } });
         const since = size > before.size ? Date.now() : before.since;
         const missed = await hsm.commit(() => vault.put('quorum', 'quorum', { size, since }));
-        if (missed.length > 0) throw membersDown(missed);
+        // Clients take `members-down` to mean that nothing was changed.
+        if (missed.length > 0)
+          throw new HsmError(
+            'refused',
+            `the quorum is changed here, but ${missed.join(', ')} may keep the former one until it reconnects: bring it back, and then check the administrators with lockholm hsm quorum`,
+          );
       });
       return {};
     },

@@ -40,6 +40,15 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
     for (const [id] of vault.entries('share')) if (id.endsWith(`/${user}`)) vault.remove('share', id);
   };
 
+  /**
+   * A user who keeps changing its password on another member can undo its own deletion or reset. That member
+   * sends its changes before it acknowledges this one, so the winner is known after the commit.
+   */
+  const requireStillAt = (user: string, version: string | undefined): void => {
+    if (vault.get('user', user)?.version !== version)
+      throw new HsmError('busy', `${user} was changed on another member at the same time: try again there`);
+  };
+
   const removeUser = async (user: string, by: Session): Promise<void> => {
     users.get(user);
     const owned = [...vault.entries('key')].filter(([, { owner }]) => owner === user).length;
@@ -49,6 +58,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
       vault.remove('user', user);
       removeShares(user);
     });
+    requireStillAt(user, undefined);
   };
 
   /** This needs all members even without a quorum, because an absent member may just have set one. */
@@ -122,6 +132,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
       // The session that changes its own password continues. All other sessions of the user end.
       if (user === session.user) session.version = changed.version;
       const missed = await hsm.commit(() => vault.put('user', user, changed));
+      if (user !== session.user) requireStillAt(user, changed.version);
       return receiptOf(session, user, false, entry, missed);
     },
 
