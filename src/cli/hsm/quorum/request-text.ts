@@ -54,7 +54,8 @@ function exportWording({
 }
 
 const ONE_PERSON_TWICE =
-  'The requester knows this password, and could then approve under two names. Check that another person takes it over.';
+  'The requester knows this password, so could log in first, change it, and approve under two names.\n' +
+  'Check afterwards that the intended person has chosen a password, and can log in.';
 
 function wordingOf(action: PendingRequest['action']): Wording {
   switch (action.type) {
