@@ -63,8 +63,8 @@ function exportWording({
 }
 
 const ONE_PERSON_TWICE =
-  'The requester knows this password, and could at once approve under two names. Approve only when its owner is ready\n' +
-  'to change it, and check afterwards that the owner has done so.';
+  'The requester knows this password, so could log in first, change it, and approve under two names.\n' +
+  'Check afterwards that the intended person has chosen a password, and can log in.';
 
 function wordingOf(action: PendingRequest['action']): Wording {
   switch (action.type) {
