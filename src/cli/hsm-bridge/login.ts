@@ -107,7 +107,8 @@ export class Login {
    */
   async attributes(handle: string, wanted: readonly Wanted[]): Promise<ReplyOf<'getAttributes'>> {
     const types = [...new Set(wanted.map(({ type }) => type))];
-    if (!types.some((type) => secretTypes.includes(type))) return this.call('getAttributes', { handle, types });
+    if (!types.some((type) => secretTypes.includes(type)))
+      return this.call('getAttributes', { handle, types });
     const reading = this.#takeUndelivered(handle, types) ?? {
       handle,
       types,
