@@ -27,7 +27,13 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
     needs,
     secrets: [...new Set([seal, join(dirname(seal), 'next-seal'), ...copies])],
     // Without a settings file, a reload reads one that appears in the working folder.
-    trusted: [resolve(settingsFile ?? 'lockholm.yaml'), programFile('main'), process.execPath, ...profile(), ...savedClusters()],
+    trusted: [
+      resolve(settingsFile ?? 'lockholm.yaml'),
+      programFile('main'),
+      process.execPath,
+      ...profile(),
+      ...savedClusters(),
+    ],
   };
 }
 
