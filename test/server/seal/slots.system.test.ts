@@ -190,7 +190,7 @@ for (const kind of tokenKinds)
         .replace('token=seal', `token=${token.settings.token}`)
         .replace('/usr/lib/softhsm/libsofthsm2.so', module)
         .replace(
-          '/etc/lockholm-pin',
+          '/var/lib/lockholm-pin',
           `${token.pinFile}${parameters ? `&x-parameters=${encodeURIComponent(parameters)}` : ''}`,
         ),
     );
