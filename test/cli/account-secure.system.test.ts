@@ -9,7 +9,7 @@ import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { temporaryFolder } from '../server/operator/node.ts';
-import type { S3Options } from '../server/services/s3/s3-raw.ts';
+import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';
@@ -57,6 +57,7 @@ async function newTenant(Name: string, AccountId: string) {
 
 const shop = await newTenant('shop', '111122223333');
 const partner = await newTenant('partner', '444455556666');
+const fence = await newTenant('fence', '999988887777');
 const stolen = await shop.as('shop-root');
 const stolenDaily = await shop.as('shop');
 const works = async (as: S3Options) => (await call('kms:ListKeys', {}, as)).status === 200;
@@ -91,22 +92,71 @@ test('the thief can neither open a new key nor have it encrypted to another reci
   await shop.run(0, 'account', 'recipient', shop.Recipient);
 });
 
+const trusting = (account: string) =>
+  policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: `arn:aws:iam::${account}:root` } });
+const PolicyArn = 'arn:aws:iam::aws:policy/AdministratorAccess';
+const credentialsFrom = async (action: string, input: object, as: S3Options): Promise<S3Options> => ({
+  credentials: credentialsIn(succeeded(await call(action, input, as))),
+});
+
+/** Lets the thief's own account administer another, and returns a function that opens a session there. */
+async function addBackDoor(account: string, as: S3Options) {
+  const RoleName = 'door';
+  succeeded(
+    await call('iam:CreateRole', { RoleName, AssumeRolePolicyDocument: trusting(fence.AccountId) }, as),
+  );
+  succeeded(await call('iam:AttachRolePolicy', { RoleName, PolicyArn }, as));
+  const input = { RoleArn: `arn:aws:iam::${account}:role/door`, RoleSessionName: 'thief' };
+  return async () => credentialsFrom('sts:AssumeRole', input, await fence.as('fence'));
+}
+
+test('an access key counts as the thief’s although the recovery key of another account led to it', async () => {
+  await fence.run(0, ...SECURE);
+  const enter = await addBackDoor(shop.AccountId, stolen);
+  succeeded(await call('iam:CreateUser', { UserName: 'spy' }, stolen));
+  const { credentials } = await credentialsFrom('iam:CreateAccessKey', { UserName: 'spy' }, await enter());
+  succeeded(await call('iam:DetachRolePolicy', { RoleName: 'door', PolicyArn }, stolen));
+  succeeded(await call('iam:DeleteRole', { RoleName: 'door' }, stolen));
+  assert.match(await shop.run(0, 'custody', 'report'), new RegExp(`${credentials?.accessKeyId}: The thief`));
+});
+
 test('one command replaces the keys of both profiles, and rotates the KMS keys', async () => {
   const Principal = { AWS: `arn:aws:iam::${partner.AccountId}:root` };
   const AssumeRolePolicyDocument = policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal });
   succeeded(await call('iam:CreateRole', { RoleName: 'partner', AssumeRolePolicyDocument }, stolen));
 
-  assert.match(await shop.run(3, ...SECURE), /KMS keys rotated: 1.*not secured yet.*role\/partner/s);
+  const grant = { KeyId, Name: 'named', GranteePrincipal: Principal.AWS, Operations: ['Decrypt'] };
+  const { GrantId } = JSON.parse(succeeded(await call('kms:CreateGrant', grant, stolen)));
+  succeeded(await call('kms:RevokeGrant', { KeyId, GrantId }, stolen));
+  const s3 = s3Caller(server);
+  succeeded(await s3('PUT', '/files', stolen));
+
+  let review = '';
+  const beforeBody = async () => (review = await shop.run(3, ...SECURE));
+  const waiting = await s3('PUT', '/files/late', { ...stolen, body: 'begun in time', beforeBody });
+  assert.equal(waiting.status, 403);
+  assert.match(review, /KMS keys rotated: 1.*not secured yet.*role\/partner/s);
+  assert.doesNotMatch(review, /revoke-grant/);
   const all = [stolen, stolenDaily, await shop.as('shop-root'), await shop.as('shop')];
   assert.deepEqual(await Promise.all(all.map(works)), [false, false, true, true]);
   const { Rotations } = JSON.parse(succeeded(await call('kms:ListKeyRotations', { KeyId }, all[3])));
   assert.equal(Rotations.length, 1);
 });
 
-test('a right is kept only with its code, and only if the thief has no key of the account that it admits', async () => {
+test('a right is kept only with its code, and only once the account that it admits is secured', async () => {
   const code = /--keep-rights (\w+)/.exec(await shop.run(3, ...SECURE))?.[1] ?? assert.fail();
   assert.match(await shop.run(3, ...SECURE, '--keep-rights', code), /only after the owner of account 4444/);
+
+  // The partner's stolen keys end, but a role still admits the thief.
+  const enter = await addBackDoor(partner.AccountId, await partner.as('partner-root'));
+  await partner.run(3, ...SECURE);
+  assert.match(await shop.run(3, ...SECURE, '--keep-rights', code), /only after the owner of account 4444/);
+  const hide = { RoleName: 'door', PolicyDocument: trusting(partner.AccountId) };
+  const refusal = await call('iam:UpdateAssumeRolePolicy', hide, await enter());
+  assert.match(refusal.text, /only from its new access keys/);
+  succeeded(await call('iam:UpdateAssumeRolePolicy', hide, await partner.as('partner')));
   assert.match(await partner.run(0, ...SECURE), /is secured/);
+
   await shop.run(3, ...SECURE, '--keep-rights', '0'.repeat(32));
   assert.match(await shop.run(0, ...SECURE, '--keep-rights', code), /is secured/);
   assert.match((await shop.run(0, 'custody', 'report')).replace(/\s+/g, ' '), /Nothing remains to be done/);

@@ -41,6 +41,7 @@ type Options = OptionsOf<typeof defineCommand>;
 const EFFECTS = [
   'This deactivates every access key of the account that the thief may have, and ends its sessions.',
   'Profiles on this machine get new keys. Other applications stop until you give them new ones.',
+  'Until it is finished, only the new keys can change anything in the account.',
 ];
 
 export function registerSecure(account: Command): void {

@@ -8,6 +8,7 @@ import { JournalBudget } from '../platform/api/journal-budget.ts';
 import { Ledger } from '../platform/api/ledger.ts';
 import { Pipeline } from '../platform/api/pipeline.ts';
 import { PolicyAuthorizer } from '../platform/auth/policy-authorizer.ts';
+import { refuseShutOut } from '../platform/auth/shut-out.ts';
 import { RowSpace } from '../platform/database/row-space.ts';
 import { getBucket } from '../services/s3/index.ts';
 import type { CallPath, JoinedFront } from './stages.ts';
@@ -51,6 +52,9 @@ export async function openPipeline(
       membership.checkCall(call);
       return suspension.check(call);
     },
+    // With --dev, an access key needs no row.
+    beforeCommit: ({ isInternal, caller, record }) =>
+      isInternal || settings.dev ? undefined : refuseShutOut(rows, caller, record.owners),
     // A call that began before a hand-over may have committed after the last point.
     beforeAnswer: (call) =>
       membership.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),

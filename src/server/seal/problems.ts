@@ -2,10 +2,10 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { CallSeal, SealState } from '../../keys/seal/state.ts';
+import { findPendingRenewal } from '../platform/database/pending-renewal.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
-import { findPendingRenewal } from './renewal.ts';
 
 /** How long a renewal may take before it is a problem. */
 const RENEWAL_MS = 5 * 60_000;

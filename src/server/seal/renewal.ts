@@ -16,25 +16,16 @@ import type { Log } from '../../base/log.ts';
 import { exponentialBackoff } from '../../base/scheduling/retry.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
 import type { LeaderWork } from '../platform/database/leader.ts';
+import {
+  findPendingRenewal,
+  type PendingRenewal,
+  RENEWAL_ROW,
+  renewalTable,
+} from '../platform/database/pending-renewal.ts';
 import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
-import { type ListedTable, type Renewal, settingTable } from '../platform/database/table.ts';
+import type { ListedTable, Renewal } from '../platform/database/table.ts';
 import type { RunningSubsystem } from '../platform/service/subsystem.ts';
-
-export interface PendingRenewal extends Renewal {
-  /** When the rotation began, in milliseconds since the epoch. */
-  readonly time: number;
-  /** The tables whose rows are all renewed. */
-  readonly done: readonly string[];
-  /** Why it is not complete. */
-  readonly obstacle: string;
-}
-
-interface RenewalRow {
-  /** Set from the report of a theft until the rotation that follows it. */
-  readonly isStolen?: true;
-  readonly pending?: PendingRenewal;
-}
 
 export interface RenewalParts {
   readonly rows: Rows;
@@ -43,28 +34,23 @@ export interface RenewalParts {
   readonly subsystems: readonly RunningSubsystem[];
 }
 
-const renewalTable = settingTable.as<RenewalRow>();
-const ROW_ID = 'seal-renewal';
 const ROWS_AT_ONCE = 64;
 const LOG_EVERY = 10_000;
 const pauseAfter = exponentialBackoff(100, 60_000);
 
 /** Returns the change that makes the next rotation's renewal assume a thief. */
 export async function markStolen(rows: Rows): Promise<RowsChange> {
-  const stored = await rows.get(renewalTable, ROW_ID);
-  return renewalTable.upsert(ROW_ID, stored, { ...stored?.value, isStolen: true });
+  const stored = await rows.get(renewalTable, RENEWAL_ROW);
+  return renewalTable.upsert(RENEWAL_ROW, stored, { ...stored?.value, isStolen: true });
 }
 
 /** Records that a renewal is due once `sealGeneration` is in force. It takes over an incomplete one. */
 export async function scheduleRenewal(rows: Rows, sealGeneration: number, time: number): Promise<void> {
-  const stored = await rows.get(renewalTable, ROW_ID);
+  const stored = await rows.get(renewalTable, RENEWAL_ROW);
   const isStolen = stored?.value.isStolen ?? stored?.value.pending?.isStolen ?? false;
   const pending = { sealGeneration, isStolen, time, done: [], obstacle: 'no attempt has ended yet' };
-  await rows.commit(renewalTable.upsert(ROW_ID, stored, { pending }));
+  await rows.commit(renewalTable.upsert(RENEWAL_ROW, stored, { pending }));
 }
-
-export const findPendingRenewal = async (rows: Rows): Promise<PendingRenewal | undefined> =>
-  (await rows.get(renewalTable, ROW_ID))?.value.pending;
 
 /** Does what is left of a renewal, and returns whether nothing is left now. It never rejects. */
 export async function renewSecrets(parts: RenewalParts, signal?: AbortSignal): Promise<boolean> {
@@ -168,7 +154,7 @@ const updatePending = (
   update: (pending: PendingRenewal) => PendingRenewal | undefined,
 ): Promise<void> =>
   retryConflicts(async () => {
-    const stored = await rows.get(renewalTable, ROW_ID);
+    const stored = await rows.get(renewalTable, RENEWAL_ROW);
     if (stored?.value.pending === undefined) return;
     const { pending: before, ...rest } = stored.value;
     const pending = update(before);

@@ -17,7 +17,9 @@ await fileNeedsOneServer('restarts the server');
 
 async function remainingIn(data: string) {
   const { stdout, stderr } = await lockholm(['custody', 'report', '--json', '--data', data]);
-  return (JSON.parse(stdout) as Report).theft?.remaining ?? assert.fail(stderr);
+  const remaining = (JSON.parse(stdout) as Report).theft?.remaining ?? assert.fail(stderr);
+  // The renewal ends in the background.
+  return remaining.filter(({ name }) => name !== 'renewal');
 }
 
 test('an unattended cluster with its key and password is listed, and the authority until it is replaced', async () => {

@@ -34,7 +34,7 @@ interface StolenParts {
   readonly accounts: readonly Account[];
   /** The active access keys that the thief may have. */
   readonly accessKeys: readonly Stored<AccessKey>[];
-  /** The clusters whose files the thief can decrypt, including deleted ones. */
+  /** The clusters whose files the thief can decrypt or that it may have created, including deleted ones. */
   readonly clusters: readonly ClusterRecord[];
 }
 
@@ -58,11 +58,16 @@ export class Stolen {
     const theft = await getTheft(rows);
     if (theft === undefined) return undefined;
     const clusters = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
+    const suspects = new Set(
+      clusters.filter((each) => mayBeThiefs(theft, accounts, each)).map(({ id }) => id),
+    );
     return new Stolen({
       theft,
       accounts,
       accessKeys: await findStolenAccessKeys(rows, theft, accounts),
-      clusters: clusters.filter((cluster) => opensCluster(theft, cluster)),
+      clusters: clusters.filter(
+        (cluster) => opensCluster(theft, cluster) || suspects.has(cluster.id) || suspects.has(cluster.family),
+      ),
     });
   }
 
@@ -121,6 +126,16 @@ export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
   return [
     `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
   ];
+}
+
+/** Whoever creates a cluster has its passwords and its unlock code. */
+function mayBeThiefs(
+  theft: Theft,
+  accounts: readonly Account[],
+  { account, created }: ClusterRecord,
+): boolean {
+  const owner = accounts.find(({ id }) => id === account);
+  return owner !== undefined && stolenBefore(theft) <= created && created < accessEnded(theft, owner);
 }
 
 function opensCluster(theft: Theft, { family, start, elsewhere }: ClusterRecord): boolean {

@@ -70,17 +70,18 @@ async function* proxyCredentials({ rows, stolen, account }: Scope): AsyncGenerat
   for (const proxy of await listProxies(rows)) {
     if (proxy.account !== account) continue;
     const { name, region } = proxy;
-    for (const { accessKeyId, created } of proxy.credentials)
-      if (created < stolen.accessEnded(account))
-        yield {
-          Kind: 'access-key',
-          Name: accessKeyId,
-          Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
-          Steps: [
-            sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`,
-            sh`lockholm xks rotate ${name} --region ${region}`,
-          ],
-        };
+    const suspects = proxy.credentials.filter(({ created }) => created < stolen.accessEnded(account));
+    const Steps = [
+      ...suspects.map(({ accessKeyId }) => sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`),
+      sh`lockholm xks rotate ${name} --region ${region}`,
+    ];
+    for (const { accessKeyId } of suspects)
+      yield {
+        Kind: 'access-key',
+        Name: accessKeyId,
+        Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
+        Steps,
+      };
   }
 }
 
@@ -163,7 +164,9 @@ async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
   const { rows, disks, stolen, account } = scope;
   for (const disk of await listDisks(rows, `${account}/`)) {
     await yieldIfDue();
-    if (!isAsked(scope, disk.arn) || !(await stolen.hasDisk(rows, disks, disk))) continue;
+    if (!isAsked(scope, disk.arn)) continue;
+    // Even a new one counts if it is not encrypted, because the thief may have turned off the default.
+    if (disk.dataKey && !(await stolen.hasDisk(rows, disks, disk))) continue;
     const Why = disk.dataKey
       ? 'The thief may have its data key, which a copy under the same KMS key keeps.'
       : 'It is not encrypted.';
@@ -195,12 +198,15 @@ function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk):
 }
 
 async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
-  for (const { id, account, region, state } of scope.stolen.clusters)
+  for (const { id, account, region, state, created } of scope.stolen.clusters)
     if (account === scope.account && state !== 'DELETED' && isAsked(scope, id))
       yield {
         Kind: 'hsm-cluster',
         Name: id,
-        Why: 'The stolen seal opens its files, with the keys that are created later.',
+        Why:
+          created < scope.stolen.before
+            ? 'The stolen seal opens its files, with the keys that are created later.'
+            : 'The thief may have created it, or can open the cluster that it was restored from.',
         Steps: [
           'Create a new cluster, not from a backup. Move the data to new keys there, and delete the HSMs of this one.',
           sh`aws cloudhsmv2 delete-cluster --region ${region} --cluster-id ${id}`,

@@ -5,6 +5,7 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { isYes } from '../../../custody/levels.ts';
 import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
 import { getAuthorityKeyHash } from '../../platform/auth/stored-authority-row.ts';
+import { findPendingRenewal } from '../../platform/database/pending-renewal.ts';
 import type { Answer } from '../ask/ask.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { TheftParts } from '../collect/stolen.ts';
@@ -51,6 +52,12 @@ async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<re
       'certificate authority',
       'The thief has the key of the authority of --tls auto, and can pose as the server.',
       'Stop the server, remove the folder tls from the data folder, and start it with --tls auto. Give every client the new CA.',
+    );
+  if (theft.rotated !== undefined && (await findPendingRenewal(rows)) !== undefined)
+    add(
+      'renewal',
+      'The server still uses some of its stolen secrets for new data.',
+      'lockholm admin domain show',
     );
   return items;
 }

@@ -30,6 +30,8 @@ export interface PipelineParts {
   readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
+  /** Rejects if the caller has been shut out since it was authenticated (auth/shut-out.ts). */
+  readonly beforeCommit?: (call: PipelineCall) => Promise<void> | undefined;
   /**
    * Holds back a successful response until what it depends on is backed up. If it rejects, the call fails.
    */

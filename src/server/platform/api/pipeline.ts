@@ -301,6 +301,8 @@ export class Pipeline {
     call.held ??= new Set();
     // Another change came first, so what the call read may be out of date.
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
+    const checking = this.#parts.beforeCommit?.(call);
+    if (checking !== undefined) await checking;
     const event = this.#parts.encodeEvent(eventFacts(call));
     const { rows, ledger } = this.#parts;
     await (ledger?.commit({ ...change, event }, atLimitOf(call.bound.service, call)) ??

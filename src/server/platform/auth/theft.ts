@@ -78,11 +78,12 @@ export async function findStolenAccessKeys(
 ): Promise<readonly Stored<AccessKey>[]> {
   const ends = new Map(accounts.map((account) => [account.id, accessEnded(theft, account)]));
   const suspects: Stored<AccessKey>[] = [];
-  const recoveryKeys = new Set<string | undefined>();
+  const recoveryKeys = new Map<string | undefined, string>();
   for await (const key of scanAll(rows, accessKeyTable, '')) {
-    if (isRecoveryKey(theft, key)) recoveryKeys.add(key.id);
+    if (isRecoveryKey(theft, key)) recoveryKeys.set(key.id, key.value.account);
     if (key.value.status === 'Active' && key.value.created < (ends.get(key.value.account) ?? 0))
       suspects.push(key);
   }
-  return suspects.filter(({ value }) => !recoveryKeys.has(value.operatorCredential));
+  // A role's session passes on the origin of its caller, who may be the thief in an account of its own.
+  return suspects.filter(({ value }) => recoveryKeys.get(value.operatorCredential) !== value.account);
 }

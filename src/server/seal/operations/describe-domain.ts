@@ -1,8 +1,8 @@
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
+import { findPendingRenewal } from '../../platform/database/pending-renewal.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
-import { findPendingRenewal } from '../renewal.ts';
 import type { DomainOperationParts } from './rotate-domain-key.ts';
 
 export type DomainDescription = ValueOf<typeof output>;

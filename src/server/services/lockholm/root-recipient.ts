@@ -33,8 +33,10 @@ export const putRootRecipient = operation('PutRootRecipient', {
     if (recipient !== undefined) await requireRecipient(recipient);
     const value = recipient === undefined ? {} : { recipient };
     call.record.responseElements = value;
+    const stored = await rows.get(recipientTable, call.account);
+    const { confirmed } = recipientAt(stored?.value, call.time);
     await call.commit(
-      recipientTable.upsert(call.account, await rows.get(recipientTable, call.account), value),
+      recipientTable.upsert(call.account, stored, { ...value, ...(confirmed && { confirmed }) }),
     );
   },
 });

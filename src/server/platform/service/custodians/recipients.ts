@@ -1,6 +1,5 @@
 /** The age recipients of accounts. On a server with custodians, new root secrets are encrypted to them. */
 
-import { DAY_MS } from '../../../../base/clock.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
 import { validationError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -14,6 +13,8 @@ export const NOTICE_DAYS = 7;
 
 export interface RootRecipient {
   readonly recipient?: string;
+  /** The latest announced recipient to which the account did not object in time. */
+  readonly confirmed?: string;
   /** A quorum's replacement. It applies from `effective`, in milliseconds since the epoch. */
   readonly announced?: { readonly recipient: string; readonly effective: number };
 }
@@ -34,7 +35,7 @@ export const recipientTable = defineTable<RootRecipient>({
 /** Returns the record as it applies at `time`: an announcement that is due has become the recipient. */
 export const recipientAt = (record: RootRecipient | undefined, time: number): RootRecipient =>
   record?.announced !== undefined && record.announced.effective <= time
-    ? { recipient: record.announced.recipient }
+    ? { recipient: record.announced.recipient, confirmed: record.announced.recipient }
     : (record ?? {});
 
 export const ageRecipient = { type: 'string', max: 2048, pattern: 'age1[a-z0-9]+' } as const;
@@ -46,21 +47,17 @@ export async function requireRecipient(text: string): Promise<void> {
 }
 
 /**
- * Returns the account's recipient at `time`, if custodians have approved it. Any access key of the account
- * can set another one, so after a theft only this one is known to be the owner's.
+ * Returns the account's recipient at `time`, if it is the last that custodians gave it. Any access key of the
+ * account can set another one, so after a theft only this one is known to be the owner's.
  */
 export async function findConfirmedRecipient(
   rows: Rows,
   account: AccountId,
   time: number,
 ): Promise<string | undefined> {
-  const { recipient } = recipientAt((await rows.get(recipientTable, account))?.value, time);
-  // An announcement counts only after the time in which the account could object to it.
-  const isConfirmed = (await listActions(rows, account)).some(
-    ({ statement: { operation, input }, time: approved }) =>
-      input.Recipient === recipient &&
-      (operation === 'CreateAccount' ||
-        (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time)),
+  const { recipient, confirmed } = recipientAt((await rows.get(recipientTable, account))?.value, time);
+  const creation = (await listActions(rows, account)).findLast(
+    ({ statement }) => statement.operation === 'CreateAccount',
   );
-  return isConfirmed ? recipient : undefined;
+  return recipient === (confirmed ?? creation?.statement.input.Recipient) ? recipient : undefined;
 }

@@ -13,6 +13,7 @@ import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import {
   entityArn,
+  entityTable,
   idPrefixes,
   type Role,
   userOrRoleTable,
@@ -23,6 +24,7 @@ import type { Table } from '../../../platform/database/table.ts';
 import { findConfirmedRecipient, recipientTable } from '../../../platform/service/custodians/recipients.ts';
 import { tenantMachineTable } from '../../cloudhsm/index.ts';
 import { defaultsTable, snapshotTable } from '../../ec2/index.ts';
+import { providerArn } from '../../iam/index.ts';
 import { arnOf, externalStoreTable, grantTable, keyStoreTable, keyTable } from '../../kms/index.ts';
 import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
 
@@ -41,10 +43,11 @@ interface Scope {
 interface Statement {
   readonly Sid?: string;
   readonly Effect: string;
+  readonly Condition?: unknown;
   readonly Principal?: '*' | Readonly<Record<string, string | readonly string[]>>;
 }
 
-const finders = [ofRoles, ofKeys, ofBuckets, ofVolumes, ofKeyStores];
+const finders = [ofRoles, ofProviders, ofKeys, ofBuckets, ofVolumes, ofKeyStores];
 
 export async function findOutsideRights(rows: Rows, account: AccountId): Promise<readonly OutsideRight[]> {
   const found: OutsideRight[] = [];
@@ -97,18 +100,26 @@ async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement)
   return outsiders;
 }
 
+/** Returns the accounts and unique ids by which a statement for everybody may choose its principals. */
+const namedInConditions = ({ Condition = {} }: Statement): readonly string[] =>
+  JSON.stringify(Condition).match(/\b(?:\d{12}|A(?:IDA|ROA)[A-Z0-9]+)\b/g) ?? [];
+
 async function* ofPolicy(scope: Scope, arn: string, document: string): AsyncGenerator<OutsideRight> {
   const statements: readonly Statement[] = [JSON.parse(document).Statement].flat();
   const outsiders = await Array.fromAsync(statements, (each) => outsidersIn(scope, each));
   const ids = statements.flatMap(({ Sid }, index) => (outsiders[index]?.length ? Sid || String(index) : []));
   if (ids.length === 0) return;
   const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  const admits = outsiders.flat();
+  for (const [index, statement] of statements.entries())
+    if (outsiders[index]?.includes('*'))
+      for (const name of namedInConditions(statement)) if (!(await isOwn(scope, name))) admits.push(name);
   yield {
     Name: arn,
-    Why: `Its policy admits ${[...new Set(outsiders.flat())].join(', ')}.`,
+    Why: `Its policy admits ${[...new Set(outsiders.flat())].join(', ')}. Read its actions and conditions too.`,
     Steps: [sh`lockholm policy remove-statement ${arn} ${names}`],
     content: document,
-    admits: outsiders.flat(),
+    admits,
   };
 }
 
@@ -117,11 +128,29 @@ async function* ofRoles(scope: Scope): AsyncGenerator<OutsideRight> {
     if (value.account === scope.account) yield* ofPolicy(scope, entityArn('role', value), value.trust);
 }
 
+/** An added audience admits other tokens, although no trust policy has changed. */
+async function* ofProviders({ rows, account }: Scope): AsyncGenerator<OutsideRight> {
+  for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'])) {
+    if (value.account !== account) continue;
+    const arn = providerArn(account, value.name);
+    for (const audience of value.clientIds)
+      yield {
+        Name: arn,
+        Why: `It accepts tokens for the audience ${audience}.`,
+        Steps: [
+          sh`aws iam remove-client-id-from-open-id-connect-provider --open-id-connect-provider-arn ${arn} ${`--client-id=${audience}`}`,
+        ],
+        content: null,
+      };
+  }
+}
+
 async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
   for await (const key of rowsOf(scope, keyTable))
     if (key.manager === 'CUSTOMER') yield* ofPolicy(scope, arnOf(key), key.policy);
   for await (const grant of rowsOf(scope, grantTable)) {
     const { id, region, keyId, grantee } = grant;
+    if (grant.revoked) continue;
     if (grantee.endsWith('.amazonaws.com') && grant.issuer === scope.account) continue;
     if (await isOwn(scope, grantee)) continue;
     const arn = keyArn(grant, keyId);
@@ -130,7 +159,7 @@ async function* ofKeys(scope: Scope): AsyncGenerator<OutsideRight> {
       Why: `It has a grant for ${grantee}, from account ${grant.issuer}.`,
       Steps: [sh`aws kms revoke-grant --region ${region} --key-id ${arn} --grant-id ${id}`],
       content: null,
-      admits: [grantee],
+      admits: grant.issuer === scope.account ? [grantee] : [grantee, grant.issuer],
     };
   }
 }
@@ -180,20 +209,22 @@ async function* ofVolumes(scope: Scope): AsyncGenerator<OutsideRight> {
 }
 
 async function* ofKeyStores(scope: Scope): AsyncGenerator<OutsideRight> {
-  for await (const { id, name, region, clusterId } of rowsOf(scope, keyStoreTable))
-    yield {
-      Name: id,
-      Why: `The key store ${name} keeps its keys in ${clusterId}.`,
-      Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
-      content: null,
-    };
-  for await (const { id, name, region, endpoint, path } of rowsOf(scope, externalStoreTable))
-    yield {
-      Name: id,
-      Why: `The key store ${name} sends its calls to ${endpoint}${path}. If it is yours, replace its credential at that proxy, because the thief has it.`,
-      Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
-      content: null,
-    };
+  for await (const { id, name, region, clusterId, state } of rowsOf(scope, keyStoreTable))
+    if (!state.startsWith('DISCONNECT'))
+      yield {
+        Name: id,
+        Why: `The key store ${name} keeps its keys in ${clusterId}.`,
+        Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
+        content: null,
+      };
+  for await (const { id, name, region, endpoint, path, state } of rowsOf(scope, externalStoreTable))
+    if (state !== 'DISCONNECTED')
+      yield {
+        Name: id,
+        Why: `The key store ${name} sends its calls to ${endpoint}${path}. If it is yours, replace its credential at that proxy, because the thief has it.`,
+        Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
+        content: null,
+      };
   for await (const { id, host, port, givenUp } of rowsOf(scope, tenantMachineTable))
     if (givenUp === undefined)
       yield {

@@ -19,6 +19,7 @@ import {
   findStolenAccessKeys,
   getTheft,
   isRecoveryKey,
+  stolenBefore,
   type Theft,
 } from '../../../platform/auth/theft.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
@@ -77,8 +78,8 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 
 /**
  * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
- * Calls that were under way may still add something. So the account counts as secured only after a further
- * call, which finds no stolen key, and the same rights that its owner has read.
+ * From then on only the owner can change the account (platform/auth/shut-out.ts). It counts as secured after
+ * a further call, which finds no stolen key, and the same rights that its owner has read.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
@@ -100,7 +101,8 @@ export const secureAccount = operation('SecureAccount', {
     const RightsDigest = digestOfRights(rights);
     const partners = await findStolenPartners(rows, theft, rights);
     const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
-    const isConfirmed = !wasSecured && isShutOut && KeepRights === RightsDigest;
+    const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
+    const isConfirmed = !wasSecured && hasBegun && isShutOut && KeepRights === RightsDigest;
     const output = {
       IsSecured: wasSecured || isConfirmed,
       Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
@@ -126,14 +128,17 @@ export const secureAccount = operation('SecureAccount', {
 });
 
 /**
- * Returns, for each right, an admitted account that still has a stolen access key. Through it the thief could
- * add new credentials after this account counts as secured. The other account need not be secured itself,
- * because two accounts that admit each other would then wait for ever.
+ * Returns, for each right, an admitted account in which the thief can act. Through it the thief could add new
+ * credentials after this account counts as secured. The lack of a stolen access key there proves nothing,
+ * because the thief may have a session or a role.
  */
 async function findStolenPartners(rows: Rows, theft: Theft, rights: readonly OutsideRight[]) {
   if (rights.length === 0) return [];
-  const keys = await findStolenAccessKeys(rows, theft, await listAccounts(rows));
-  const stolen = new Set<string | undefined>(keys.map(({ value }) => value.account));
+  const all = await listAccounts(rows);
+  const stolen = new Set<string | undefined>([
+    ...all.flatMap((each) => (Number.isFinite(accessEnded(theft, each)) ? [] : each.id)),
+    ...(await findStolenAccessKeys(rows, theft, all)).map(({ value }) => value.account),
+  ]);
   return Array.fromAsync(rights, async ({ admits = [] }) => {
     const accounts = await Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal));
     return accounts.find((id) => stolen.has(id));
@@ -142,7 +147,7 @@ async function findStolenPartners(rows: Rows, theft: Theft, rights: readonly Out
 
 function describeRight({ Name, Why, Steps }: OutsideRight, stolenPartner: string | undefined): TheftItem {
   if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
-  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has run lockholm account secure, because the thief has its access keys.`;
+  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the thief can act there. If you cannot wait, remove it and add it again afterwards.`;
   return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
 }
 

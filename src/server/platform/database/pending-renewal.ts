@@ -1,0 +1,25 @@
+/** The record of a renewal that is not complete. Only server/seal/renewal.ts writes it. */
+
+import type { Rows } from './rows-contract.ts';
+import { type Renewal, settingTable } from './table.ts';
+
+export interface PendingRenewal extends Renewal {
+  /** When the rotation began, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The tables whose rows are all renewed. */
+  readonly done: readonly string[];
+  /** Why it is not complete. */
+  readonly obstacle: string;
+}
+
+interface RenewalRow {
+  /** Set from the report of a theft until the rotation that follows it. */
+  readonly isStolen?: true;
+  readonly pending?: PendingRenewal;
+}
+
+export const renewalTable = settingTable.as<RenewalRow>();
+export const RENEWAL_ROW = 'seal-renewal';
+
+export const findPendingRenewal = async (rows: Rows): Promise<PendingRenewal | undefined> =>
+  (await rows.get(renewalTable, RENEWAL_ROW))?.value.pending;
