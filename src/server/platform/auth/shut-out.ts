@@ -14,7 +14,7 @@ import { type Account, accountTable } from './accounts.ts';
 import { unrecognized } from './signature-errors.ts';
 import { accessEnded, getTheft, isRecoveryKey, stolenBefore } from './theft.ts';
 
-/** Rejects with ServiceError if the caller may not commit. `owners` are the other accounts that it acts in. */
+/** Rejects with ServiceError if the caller may not commit. `owners` are other accounts that it acts in. */
 export async function refuseShutOut(rows: Rows, caller: Caller, owners: readonly string[]): Promise<void> {
   if (caller.type === 'Operator') return;
   for (const id of [caller.account, ...owners]) {
