@@ -1,13 +1,16 @@
 /** Takes an account back after a theft of seal and data. An interrupted run can be repeated. */
 
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { decryptWithIdentities } from '../../base/crypto/age.ts';
 import { messageOf } from '../../base/errors.ts';
+import { isWithin } from '../../base/files/disks.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { printable } from '../../base/text/printable.ts';
+import { MOVE_CREDENTIALS } from '../../server/custody/words/seal-steps.ts';
 import type { ProfileKey } from '../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../api-client.ts';
 import { awsFiles, loadProfile, type Profile, selectProfile } from '../api-profile.ts';
@@ -82,7 +85,16 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
   `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest)}`,
 ];
 
-const credentialsFiles = ({ data }: Options) => [awsFiles(process.env)[1], join(data, 'credentials')];
+/**
+ * Returns the credentials files that have an access key. Those in the data folder never get a new key, because
+ * the thief may get that folder again.
+ */
+async function findFiles({ data }: Options, accessKeyId: string) {
+  const all = await filesWithKey([awsFiles(process.env)[1], join(data, 'credentials')], accessKeyId);
+  const folder = await realpath(data).catch(() => undefined);
+  const files = all.filter((file) => folder === undefined || !isWithin(file, folder));
+  return { files, isInDataFolder: files.length < all.length };
+}
 
 /**
  * `account join` saves the root access key beside the profile for daily work, which printed commands name.
@@ -100,7 +112,11 @@ async function endStolenAccess(options: Options) {
   const api = new ApiClient(old, options);
   const result = await api.call(model, 'SecureAccount', {}).catch(ignoreError('StolenCredentialException'));
   if (result !== undefined) return { profile: old, result };
-  const files = await filesWithKey(credentialsFiles(options), api.accessKeyId);
+  const { files, isInDataFolder } = await findFiles(options, api.accessKeyId);
+  if (isInDataFolder)
+    throw new Failure(
+      `The access key is in the data folder, ${options.data}, where the thief could find the new one too. First:\n  ${MOVE_CREDENTIALS.join('\n  ')}`,
+    );
   if (files.length === 0)
     throw new Failure(
       'The access key is in no credentials file, where a new one could replace it. Use --profile.',
@@ -145,7 +161,7 @@ async function renewProfiles(
 ): Promise<readonly string[]> {
   const others = new Set<string>();
   for (const { AccessKeyId, UserName } of deactivated) {
-    const files = await filesWithKey(credentialsFiles(options), AccessKeyId);
+    const { files } = await findFiles(options, AccessKeyId);
     if (UserName === undefined) await replaceKey(files, AccessKeyId, credentials);
     else if (files.length === 0) others.add(UserName);
     else await replaceKey(files, AccessKeyId, await renewUserKey(api, UserName, AccessKeyId));

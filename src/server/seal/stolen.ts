@@ -1,28 +1,34 @@
 /** Notes what a stolen seal opens besides rows, before the rotation ends it. */
 
+import { listAccounts } from '../platform/auth/accounts.ts';
 import { getAuthorityKeyHash } from '../platform/auth/stored-authority-row.ts';
-import { recordStolenSealEnded } from '../platform/auth/theft.ts';
+import { findSuspectClusters, recordStolenSealEnded } from '../platform/auth/theft.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
-import { clusterTable, hsmBackupTable } from '../services/cloudhsm/index.ts';
+import { type ClusterRecord, clusterTable, hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { hsmFamilies } from './rotation.ts';
 
 /** Does nothing unless a theft was reported. `rotated` is the present time, in ms since the epoch. */
 export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
-  recordStolenSealEnded(rows, async () => {
+  recordStolenSealEnded(rows, async (theft) => {
+    const clusters = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
     const authority = await getAuthorityKeyHash(rows);
     return {
       rotated,
       families: await hsmFamilies(rows),
-      openedFamilies: await findUnattendedFamilies(rows),
+      openedFamilies: await findUnattendedFamilies(rows, clusters),
+      suspectClusters: findSuspectClusters(theft, await listAccounts(rows), clusters),
       ...(authority !== undefined && { authority }),
     };
   });
 
 /** HSMs on another machine are under that machine's seal. */
-async function findUnattendedFamilies(rows: Rows): Promise<readonly string[]> {
+async function findUnattendedFamilies(
+  rows: Rows,
+  clusters: readonly ClusterRecord[],
+): Promise<readonly string[]> {
   const all = [
-    ...(await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value)),
+    ...clusters,
     ...(await Array.fromAsync(scanAll(rows, hsmBackupTable, ''), ({ value }) => value)),
   ];
   return all.flatMap(({ family, start, elsewhere }) =>

@@ -60,6 +60,7 @@ export function sourcesOf({ rows, clock }: TestKms, given: Given = {}): Reporter
     isDevFolder: () => false,
     erasurePending: async () => false,
     isBucketKeyOpen: () => false,
+    isMaterialWithheld: () => false,
     keyOutputs: async () => ({ ciphertexts: 0, dataKeys: new Map(), plaintexts: new Map() }),
     deliveries: async () => [],
     warnings: async () => [],

@@ -5,6 +5,7 @@
  */
 
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
@@ -247,12 +248,15 @@ async function follow(steps: readonly string[]): Promise<void> {
 }
 
 test('the printed steps empty the list, and until then the thief reads nothing that is called safe', async (t) => {
-  const [first] = stepsIn(await printedList());
-  assert.deepEqual(first, { account: FIRST_ACCOUNT, steps: ['lockholm account secure'] });
+  assert.match(await shell('lockholm account secure --yes', 1), /data folder.*mv DATA_FOLDER/s);
+  const [move, secure] = stepsIn(await printedList());
+  await shell(move?.steps[0]?.replace('DATA_FOLDER', data).replace('REMOVABLE_DISK', '.') ?? assert.fail());
+  assert.deepEqual(secure, { account: FIRST_ACCOUNT, steps: ['lockholm account secure'] });
   const review = await shell('lockholm account secure --yes', 3);
   assert.deepEqual((await attackAndAsk()).api, ['its own account']);
   for (const { steps } of stepsIn(review)) await follow(steps);
   assert.match(await shell('lockholm account secure --yes'), /The account is secured/);
+  assert.ok(!existsSync(path('data/credentials')));
 
   for (;;) {
     t.diagnostic(JSON.stringify(await attackAndAsk()));

@@ -26,7 +26,7 @@ import { trackedSecrets } from '../records/inventory.ts';
 import { type Audience, describeWay, hsmPlace } from '../suppose/way-words.ts';
 import { type Way, wayNamed, ways } from '../suppose/ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
-import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
+import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
 import { quorumAdvice } from './quorum-advice.ts';
 import { closeSeal } from './seal-remedy.ts';
@@ -133,15 +133,10 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
   ),
 });
 
-const USE_MOVED_CREDENTIALS =
-  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file, once you have checked that it has only access keys. A copy on the machine, such as in ~/.aws, undoes this step.';
-
 const moveCredentials = ({ machine }: Situation): Remedy => ({
   what: 'move the credentials file off the machine',
   steps: [
-    ...(machine.accessKeysInFolder.length > 0
-      ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/', USE_MOVED_CREDENTIALS]
-      : []),
+    ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
     ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
   ],
   changeFacts: without(

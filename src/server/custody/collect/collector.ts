@@ -119,8 +119,10 @@ export class Collector {
   }
   /** Undefined unless the operator has reported a theft. */
   get theft(): TheftParts | undefined {
-    const { stolen, disks } = this.#common;
-    return stolen && { stolen, disks, rows: this.#sources.rows };
+    const { stolen, disks, machine } = this.#common;
+    const { rows, isMaterialWithheld } = this.#sources;
+    const { accessKeysInFolder } = machine;
+    return stolen && { stolen, disks, rows, accessKeysInFolder, isMaterialWithheld };
   }
   get custodianContext(): CustodianContext {
     return this.#common;

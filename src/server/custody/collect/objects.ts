@@ -18,6 +18,7 @@ import {
   partTable,
   type StoredBucket,
   type StoredVersion,
+  timeOfUploadId,
   uploadTable,
   versionsOf,
   versionTable,
@@ -71,7 +72,8 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   let oldest = Infinity;
   const counted = await countVersions(rows, versions, bucket, account, (row) => {
     remember(row.earlier);
-    oldest = Math.min(oldest, row.modified);
+    // The key and the parts of a multipart object are older than its completion.
+    oldest = Math.min(oldest, row.modified, row.parts ? timeOfUploadId(row.parts.upload) : Infinity);
   });
   const written = history.size > 0 || counted.length === 0 ? 0 : oldest;
   const under = [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];

@@ -149,6 +149,8 @@ export interface Sources {
   readonly erasurePending: () => Promise<boolean>;
   /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
+  /** Whether the key material with this row id is not used yet, because the backup lacks it. */
+  readonly isMaterialWithheld: (rowId: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /**

@@ -10,6 +10,7 @@ import type { Account } from '../../platform/auth/accounts.ts';
 import {
   accessEnded,
   findStolenAccessKeys,
+  findSuspectClusters,
   getTheft,
   stolenBefore,
   type Theft,
@@ -20,6 +21,7 @@ import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/index.
 import type { Disk } from '../../services/ec2/index.ts';
 import { type Disks, protectionOf } from './disks.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import type { Machine, Sources } from './sources.ts';
 
 export const SECURE_ACCOUNT = 'lockholm account secure';
 
@@ -27,6 +29,8 @@ export interface TheftParts {
   readonly rows: Rows;
   readonly disks: Disks;
   readonly stolen: Stolen;
+  readonly accessKeysInFolder: Machine['accessKeysInFolder'];
+  readonly isMaterialWithheld: Sources['isMaterialWithheld'];
 }
 
 interface StolenParts {
@@ -58,9 +62,7 @@ export class Stolen {
     const theft = await getTheft(rows);
     if (theft === undefined) return undefined;
     const clusters = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
-    const suspects = new Set(
-      clusters.filter((each) => mayBeThiefs(theft, accounts, each)).map(({ id }) => id),
-    );
+    const suspects = new Set(findSuspectClusters(theft, accounts, clusters));
     return new Stolen({
       theft,
       accounts,
@@ -126,16 +128,6 @@ export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
   return [
     `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
   ];
-}
-
-/** Whoever creates a cluster has its passwords and its unlock code. */
-function mayBeThiefs(
-  theft: Theft,
-  accounts: readonly Account[],
-  { account, created }: ClusterRecord,
-): boolean {
-  const owner = accounts.find(({ id }) => id === account);
-  return owner !== undefined && stolenBefore(theft) <= created && created < accessEnded(theft, owner);
 }
 
 function opensCluster(theft: Theft, { family, start, elsewhere }: ClusterRecord): boolean {

@@ -63,6 +63,7 @@ export async function tenantSources(
     warnings: all.warnings,
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
+    isMaterialWithheld: all.isMaterialWithheld,
     backups: async () =>
       (await all.backups()).map(({ hsmImages: _, remoteImages: _remote, ...backup }) => ({
         ...backup,

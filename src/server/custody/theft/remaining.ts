@@ -11,7 +11,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { bucketName } from '../../../custody/names.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import {
@@ -21,25 +21,34 @@ import {
   keyStoreTable,
   keyTable,
   regionsOf,
+  usableMaterialId,
 } from '../../services/kms/index.ts';
 import { canRotateAway, findOutsideRights } from '../../services/lockholm/index.ts';
+import { exposureOf, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
-import type { Disks } from '../collect/disks.ts';
 import { type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import { SECURE_ACCOUNT, type Stolen } from '../collect/stolen.ts';
+import { SECURE_ACCOUNT, type Stolen, type TheftParts } from '../collect/stolen.ts';
+import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
 
-export interface Scope {
-  readonly rows: Rows;
-  readonly disks: Disks;
-  readonly stolen: Stolen;
+export interface Scope extends TheftParts {
   readonly account: AccountId;
   /** If it is set, only these keys, buckets, volumes and clusters are examined. */
   readonly only?: readonly string[];
 }
 
-const finders = [accessKeys, rights, proxyCredentials, keyStores, kmsKeys, buckets, volumes, clusters];
+const finders = [
+  credentialsFile,
+  accessKeys,
+  rights,
+  proxyCredentials,
+  keyStores,
+  kmsKeys,
+  buckets,
+  volumes,
+  clusters,
+];
 
 export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
@@ -48,6 +57,17 @@ export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]>
 }
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
+
+async function* credentialsFile({ rows, accessKeysInFolder, account }: Scope): AsyncGenerator<TheftItem> {
+  const keys = await Array.fromAsync(accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
+  if (keys.some((key) => key?.value.account === account && key.value.status === 'Active'))
+    yield {
+      Kind: 'access-key',
+      Name: 'credentials file',
+      Why: 'It is in the server’s data folder, so a thief who gets the files can act in the account.',
+      Steps: MOVE_CREDENTIALS,
+    };
+}
 
 async function* accessKeys({ stolen, account }: Scope): AsyncGenerator<TheftItem> {
   const Steps = [SECURE_ACCOUNT];
@@ -105,9 +125,21 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     await yieldIfDue();
     const Name = arnOf(key);
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
-    if (!hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key))) continue;
-    yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    const history = await kmsKeyHistory(rows, key);
+    if (hasStolenCurrentMaterial(stolen, history)) yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    else if (usesStolenMaterial(scope, key, history))
+      yield {
+        Kind: 'key',
+        Name,
+        Why: 'It uses stolen material until the backup has its new material.',
+        Steps: ['Wait for the backup. The operator can see what delays it with lockholm status.'],
+      };
   }
+}
+
+function usesStolenMaterial(scope: Scope, key: KeyRecord, history: KeyHistory | undefined): boolean {
+  if (key.materials.length < 2) return false;
+  return scope.stolen.hasMaterialOf(history, usableMaterialId(key, { has: scope.isMaterialWithheld }));
 }
 
 /** The row of a key in HSMs lists no material, and such a key has only one. */
@@ -144,15 +176,23 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
       const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
       if (key !== undefined && stolen.hasMaterialOf(key, material)) keys.push(key);
     }
-    if (keys.length === 0) continue;
+    if (keys.length === 0 && !(await hasStolenUpload(scope, bucket.id))) continue;
     const flags = keys.some((key) => needsOtherKey(stolen, key)) ? ['--key', 'NEW_KEY'] : [];
     yield {
       Kind: 'bucket',
       Name,
-      Why: 'It has objects or unfinished uploads under stolen material.',
+      Why: 'It has objects or unfinished uploads whose keys the thief may have.',
       Steps: [sh`lockholm key rekey ${[Name, ...flags]} --region ${bucket.value.region}`],
     };
   }
+}
+
+async function hasStolenUpload({ rows, stolen, account }: Scope, bucket: string): Promise<boolean> {
+  for await (const { value } of scanAll(rows, uploadTable, `${bucket}/`)) {
+    const { since, accounts } = exposureOf(value, account);
+    if (accounts.filter(stolen.isKnown).some((id) => since < stolen.accessEnded(id))) return true;
+  }
+  return false;
 }
 
 const needsOtherKey = (stolen: Stolen, key: KeyHistory): boolean =>

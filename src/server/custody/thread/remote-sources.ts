@@ -50,6 +50,7 @@ export function remoteSources(
     sessionKeysSince: reading('sessionKeysSince'),
     isDevFolder: reading('isDevFolder'),
     isBucketKeyOpen: blocking('isBucketKeyOpen'),
+    isMaterialWithheld: blocking('isMaterialWithheld'),
     checksNoSignatures: reading('checksNoSignatures'),
     machine: later('machine'),
     declarations: later('declarations'),

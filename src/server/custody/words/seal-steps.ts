@@ -20,3 +20,9 @@ export const TAKE_RECOVERY_FOLDER = 'Take the recovery folder out of the machine
 
 export const COST_OF_QUORUM =
   'After every reboot, the server serves nothing until two of the people run lockholm seal unseal.';
+
+/** Takes the first account's root access key out of the data folder, as `lockholm init` does. */
+export const MOVE_CREDENTIALS = [
+  'mv DATA_FOLDER/credentials REMOVABLE_DISK/',
+  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file, once you have checked that it has only access keys. A copy on the machine, such as in ~/.aws, undoes this step.',
+];

@@ -1,13 +1,14 @@
 import { accountId, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { validationError } from '../../../base/errors.ts';
-import { rootArn } from '../../../base/ids.ts';
+import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import {
   ageRecipient,
+  findFirstRecipient,
   NOTICE_DAYS,
   recipientAt,
   recipientTable,
@@ -50,7 +51,11 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
     async run({ AccountId, Recipient: recipient }, call) {
       if (call.approved === undefined) throw noCustodians();
       const stored = await rows.get(recipientTable, AccountId);
-      const current = recipientAt(stored?.value, await clockGuard.trustedTime(call.time));
+      const time = await clockGuard.trustedTime(call.time);
+      const account = assertDefined(parseAccountId(AccountId), 'account id');
+      // If the account objects, the recipient that was confirmed until now must stay so.
+      const confirmed = await findFirstRecipient(rows, account, time);
+      const current = { ...(confirmed && { confirmed }), ...recipientAt(stored?.value, time) };
       const effective = call.time + NOTICE_DAYS * DAY_MS;
       call.record.resources.push(...call.record.owners.map(rootArn));
       call.record.responseElements = { effective: isoTime(effective) };

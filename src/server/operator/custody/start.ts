@@ -19,7 +19,7 @@ import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
 import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
-import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
+import { DESTROY, ERASE, EXPIRE, kmsService } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import { widestHost } from '../../settings/console.ts';
@@ -62,6 +62,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
   const { data } = settings;
   const cloudHsm = await host.use(cloudHsmService);
   const { s3 } = await host.use(s3Service);
+  const { materials } = await host.use(kmsService);
   const readings = new ReportReadings(cloudHsm);
   const now = () => clock.now();
   const machine = async () => ({
@@ -111,6 +112,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     erasurePending: () => erasurePending(rows, clock.now()),
     // The caches of other nodes are not known.
     isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
+    isMaterialWithheld: (rowId) => materials.isWithheld(rowId),
     keyOutputs: audit.keyOutputs,
     deliveries: audit.deliveries,
     permissionsChangedAt: audit.permissionsChangedAt,

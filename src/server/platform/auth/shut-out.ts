@@ -17,7 +17,8 @@ import { accessEnded, getTheft, isRecoveryKey, stolenBefore } from './theft.ts';
 /** Rejects with ServiceError if the caller may not commit. `owners` are other accounts that it acts in. */
 export async function refuseShutOut(rows: Rows, caller: Caller, owners: readonly string[]): Promise<void> {
   if (caller.type === 'Operator') return;
-  for (const id of [caller.account, ...owners]) {
+  // Accounts are cached, but looking up one that does not exist would cost a statement for each commit.
+  for (const id of caller.type === 'Anonymous' ? owners : [caller.account, ...owners]) {
     const account = (await rows.get(accountTable, id))?.value;
     if (account?.sessionsSince === undefined) continue;
     if (id === caller.account && (await hasEnded(rows, caller, account.sessionsSince))) throw unrecognized();

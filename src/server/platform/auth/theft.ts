@@ -10,13 +10,17 @@ import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
 import { scanAll } from '../database/scan-all.ts';
 import { settingTable } from '../database/table.ts';
 import { type AccessKey, accessKeyTable } from './access-keys.ts';
-import type { Account } from './accounts.ts';
+import { type Account, accountTable } from './accounts.ts';
 
 /** Times are milliseconds since the epoch. */
 export interface Theft {
   readonly reported: number;
   /** When the stolen seal went out of use. It is absent until then. */
   readonly rotated?: number;
+  /** The `rotated` of the theft before this one. */
+  readonly formerRotated?: number;
+  /** The ids of the HSM clusters that the thieves of earlier thefts may have created. */
+  readonly suspectClusters?: readonly string[];
   /** The HSM families of that time. The stolen seal opens each of them in unattended mode. */
   readonly families?: readonly string[];
   /** Those that have been unattended, so that the thief has their storage key whatever their mode is now. */
@@ -34,8 +38,12 @@ export const getTheft = async (rows: Rows): Promise<Theft | undefined> =>
 
 export async function reportTheft(rows: Rows, reported: number): Promise<RowsChange> {
   const stored = await rows.get(theftTable, ROW_ID);
-  const { rotated: _, ...earlier } = stored?.value ?? { rotated: undefined };
-  return theftTable.upsert(ROW_ID, stored, { ...earlier, reported });
+  const { rotated, ...earlier } = stored?.value ?? { rotated: undefined };
+  return theftTable.upsert(ROW_ID, stored, {
+    ...earlier,
+    reported,
+    ...(rotated && { formerRotated: rotated }),
+  });
 }
 
 /**
@@ -44,11 +52,11 @@ export async function reportTheft(rows: Rows, reported: number): Promise<RowsCha
  */
 export async function recordStolenSealEnded(
   rows: Rows,
-  describe: () => Promise<Omit<Theft, 'reported'>>,
+  describe: (theft: Theft) => Promise<Omit<Theft, 'reported'>>,
 ): Promise<void> {
   const stored = await rows.get(theftTable, ROW_ID);
   if (stored === undefined || stored.value.rotated !== undefined) return;
-  const now = await describe();
+  const now = await describe(stored.value);
   const openedFamilies = [...new Set([stored.value, now].flatMap((each) => each.openedFamilies ?? []))];
   await rows.commit(theftTable.update(stored, { ...stored.value, ...now, openedFamilies }));
 }
@@ -61,6 +69,35 @@ export function accessEnded(theft: Theft, { created, secured = 0 }: Account): nu
   const rotated = stolenBefore(theft);
   if (created >= rotated) return rotated;
   return secured >= rotated ? secured : Infinity;
+}
+
+/** Returns when the last of these accounts was secured, of those that are. It is 0 without a theft. */
+export async function findLatestSecuring(rows: Rows, accounts: readonly string[]): Promise<number> {
+  const theft = await getTheft(rows);
+  if (theft === undefined) return 0;
+  const found = await Array.fromAsync(accounts, (id) => rows.get(accountTable, id));
+  const ends = found.map((account) => (account ? accessEnded(theft, account.value) : 0));
+  return Math.max(0, ...ends.filter(Number.isFinite));
+}
+
+/**
+ * Returns the ids of the HSM clusters that were created between a rotation and the securing of their account.
+ * The creator of a cluster has its passwords and its unlock code. The next theft moves both times, so its
+ * rotation stores the result in `suspectClusters`.
+ */
+export function findSuspectClusters(
+  theft: Theft,
+  accounts: readonly Account[],
+  clusters: readonly { readonly id: string; readonly account: string; readonly created: number }[],
+): readonly string[] {
+  const { rotated = theft.formerRotated ?? Infinity, suspectClusters = [] } = theft;
+  const ends = new Map<string, number>(
+    accounts.map((account) => [account.id, accessEnded({ ...theft, rotated }, account)]),
+  );
+  const suspects = clusters.filter(
+    ({ account, created }) => rotated <= created && created < (ends.get(account) ?? 0),
+  );
+  return [...suspectClusters, ...suspects.map(({ id }) => id)];
 }
 
 /**

@@ -141,7 +141,7 @@ export {
   lineageOf,
   sameMaterial,
 } from './lineage.ts';
-export { materialTable } from './materials.ts';
+export { materialTable, usableMaterialId } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';

@@ -48,6 +48,19 @@ export const materialRowId = (
   materialId: string,
 ): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
+/** Returns the id of the material for new ciphertexts. `withheld` has the row ids that the backup lacks. */
+export function usableMaterialId(
+  key: KeyRecord,
+  withheld: ReturnType<BackupView['withheldMaterial']>,
+): string {
+  const { id } = currentMaterial(key);
+  if (!withheld?.has(materialRowId(key, id))) return id;
+  const previous = key.materials.findLast(
+    (each) => each.state === 'NON_CURRENT' && !withheld.has(materialRowId(key, each.id)),
+  );
+  return previous?.id ?? id;
+}
+
 /** A small Buffer keeps its whole pool of 64 KiB alive, so a cached handle has copies. */
 const unpooled = (bytes: Buffer): Buffer => Buffer.alloc(bytes.length, bytes);
 
@@ -69,8 +82,13 @@ export class Materials {
    * Returns the material for new ciphertexts. Until a rotation is backed up, that is the previous material.
    */
   current(key: KeyRecord): MaybePromise<MaterialHandle> {
-    const found = this.find(key, this.#usableId(key));
+    const found = this.find(key, usableMaterialId(key, this.#withheld()));
     return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);
+  }
+
+  /** Whether the material with this row id is waiting for the backup. */
+  isWithheld(rowId: string): boolean {
+    return this.#withheld()?.has(rowId) === true;
   }
 
   /** Whether any new material is waiting for the backup. */
@@ -91,16 +109,6 @@ export class Materials {
       default:
         throw new TypeError(`unknown origin ${origin satisfies never}`);
     }
-  }
-
-  #usableId(key: KeyRecord): string {
-    const { id } = currentMaterial(key);
-    const withheld = this.#withheld();
-    if (!withheld?.has(materialRowId(key, id))) return id;
-    const previous = key.materials.findLast(
-      (each) => each.state === 'NON_CURRENT' && !withheld.has(materialRowId(key, each.id)),
-    );
-    return previous?.id ?? id;
   }
 
   #inEngine(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {

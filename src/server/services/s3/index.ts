@@ -98,7 +98,8 @@ export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
 export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
-export { partTable, uploadTable } from './model/multipart/upload-rows.ts';
+export { exposureOf, partTable, uploadTable } from './model/multipart/upload-rows.ts';
+export { timeOfUploadId } from './model/multipart/uploads.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export {
   bucketsByAccount,

@@ -17,15 +17,20 @@ const approved = (operation: string, Recipient: string) => ({
   value: { accounts: [FIRST_ACCOUNT], time: 0, statement: { operation, input: { Recipient } } },
 });
 
-function confirmedWith(value: RootRecipient): Promise<string | undefined> {
+function confirmedWith(value: RootRecipient, time = NOW): Promise<string | undefined> {
   const actions = [approved('CreateAccount', 'first'), approved('AnnounceRootRecipient', 'announced')];
   const rows = { get: async () => ({ value }), scan: async () => actions.splice(0) };
-  return findConfirmedRecipient(rows as unknown as Rows, FIRST_ACCOUNT, NOW);
+  return findConfirmedRecipient(rows as unknown as Rows, FIRST_ACCOUNT, time);
 }
 
 test('a recipient to which the account objected is never confirmed', async () => {
-  assert.equal(await confirmedWith({ recipient: 'announced' }), undefined);
-  assert.equal(await confirmedWith({ recipient: 'first' }), 'first');
+  assert.equal(await confirmedWith({ recipient: 'announced', confirmed: 'first' }), undefined);
+  assert.equal(await confirmedWith({ recipient: 'first', confirmed: 'first' }), 'first');
+});
+
+test('if version 0.3.0 left no record of how an announcement ended, neither recipient is confirmed', async () => {
+  for (const recipient of ['first', 'announced']) assert.equal(await confirmedWith({ recipient }), undefined);
+  assert.equal(await confirmedWith({ recipient: 'first' }, DAY_MS), 'first');
 });
 
 test('an announcement that took effect ends the confirmation of the earlier recipient', async () => {

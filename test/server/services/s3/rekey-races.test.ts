@@ -27,6 +27,7 @@ import { operationTable } from '../../../../src/server/services/s3/operation-tab
 import { internalRequest } from '../../../../src/server/services/s3/requests/internal-request.ts';
 import { element } from '../../../support/any-service.ts';
 import { ACCOUNT, root, startKms } from '../../../support/kms.ts';
+import { deleteRow, overwriteRow } from '../../../support/rows.ts';
 
 /** The id of the key material that the backup lacks. */
 let unsaved = 'none';
@@ -211,4 +212,19 @@ test('a version is not called done while the newest material waits for the backu
 test('all versions that lack space get one reason, whatever the account holds', () => {
   const reason = (bytes: number) => toObstacle(new QuotaError('limit', `It holds ${bytes} bytes.`)).message;
   assert.equal(reason(1), reason(2));
+});
+
+test('an upload that began before its account was secured after a theft gets a new key, once', async (t) => {
+  await overwriteRow(rows, 'setting', 'theft', { reported: clock.time, rotated: clock.time });
+  t.after(() => deleteRow(rows, 'setting', 'theft'));
+  await send('PUT', '/begun');
+  await send('POST', '/begun/large?uploads', '', {
+    'x-amz-server-side-encryption': 'aws:kms',
+    'x-amz-server-side-encryption-aws-kms-key-id': keyArn,
+  });
+  const isRekeyed = async () => (await rekey('begun', {})).includes('<Rekeyed>1<');
+  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0 });
+  assert.equal(await isRekeyed(), false);
+  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, secured: ++clock.time });
+  assert.deepEqual([await isRekeyed(), await isRekeyed()], [true, false]);
 });

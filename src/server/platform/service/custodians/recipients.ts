@@ -1,5 +1,6 @@
 /** The age recipients of accounts. On a server with custodians, new root secrets are encrypted to them. */
 
+import { DAY_MS } from '../../../../base/clock.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
 import { validationError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -13,7 +14,10 @@ export const NOTICE_DAYS = 7;
 
 export interface RootRecipient {
   readonly recipient?: string;
-  /** The latest announced recipient to which the account did not object in time. */
+  /**
+   * The latest announced recipient to which the account did not object in time, or else that of the account's
+   * creation. It is absent before the first announcement, and in rows of version 0.3.0.
+   */
   readonly confirmed?: string;
   /** A quorum's replacement. It applies from `effective`, in milliseconds since the epoch. */
   readonly announced?: { readonly recipient: string; readonly effective: number };
@@ -55,9 +59,25 @@ export async function findConfirmedRecipient(
   account: AccountId,
   time: number,
 ): Promise<string | undefined> {
-  const { recipient, confirmed } = recipientAt((await rows.get(recipientTable, account))?.value, time);
-  const creation = (await listActions(rows, account)).findLast(
-    ({ statement }) => statement.operation === 'CreateAccount',
-  );
-  return recipient === (confirmed ?? creation?.statement.input.Recipient) ? recipient : undefined;
+  const record = recipientAt((await rows.get(recipientTable, account))?.value, time);
+  const confirmed = record.confirmed ?? (await findFirstRecipient(rows, account, time));
+  return record.recipient === confirmed ? confirmed : undefined;
+}
+
+/**
+ * Returns the recipient of the account's creation, unless an announcement may have replaced it by `time`.
+ * Version 0.3.0 did not record whether an announcement took effect, or the account objected.
+ */
+export async function findFirstRecipient(
+  rows: Rows,
+  account: AccountId,
+  time: number,
+): Promise<string | undefined> {
+  const latest = (await listActions(rows, account)).findLast(
+    ({ statement: { operation }, time: approved }) =>
+      operation === 'CreateAccount' ||
+      (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time),
+  )?.statement;
+  const recipient = latest?.operation === 'CreateAccount' ? latest.input.Recipient : undefined;
+  return typeof recipient === 'string' ? recipient : undefined;
 }

@@ -1,5 +1,6 @@
 /** The rows of multipart uploads and of their parts. */
 
+import { accountInArn } from '../../../../../base/ids.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
@@ -14,6 +15,8 @@ export interface UploadChecksum {
 export interface UploadRow {
   /** Milliseconds since the epoch. */
   readonly created: number;
+  /** When a rekey last replaced its object key, in milliseconds since the epoch. */
+  readonly rekeyed?: number;
   /** Set if an object with this key existed when the upload began. */
   readonly existed?: true;
   /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous. */
@@ -43,6 +46,16 @@ export const uploadTable = defineTable<UploadRow>({
 });
 
 export type StoredUpload = Stored<UploadRow>;
+
+/**
+ * Returns since when an upload has had its object key, and the accounts that may ask KMS to unwrap it. A thief
+ * who had the files and could act in one of them since then can decrypt every later part. `owner` is the
+ * bucket's account.
+ */
+export function exposureOf({ created, rekeyed = created, wrap }: UploadRow, owner: string) {
+  const accounts = wrap.by === 'kms' ? [owner, accountInArn(wrap.keyArn) ?? owner] : [];
+  return { since: rekeyed, accounts };
+}
 
 export interface PartRow extends CopiedFrom {
   readonly generation: string;

@@ -31,6 +31,9 @@ export const PARTS_MAX = 10_000;
 export const newUploadId = (time: number): string =>
   time.toString(16).padStart(TIME_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
 
+/** Returns when the upload began, in milliseconds since the epoch. */
+export const timeOfUploadId = (id: string): number => Number.parseInt(id.slice(0, TIME_DIGITS), 16);
+
 export const uploadRowId = (bucket: string, key: string, id: string): string =>
   `${bucket}/${key}${SEPARATOR}${id}`;
 /**

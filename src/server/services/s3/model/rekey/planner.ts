@@ -30,6 +30,8 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly version: string | undefined;
   /** If it is set, `lock` is the one that the upload would get if it were completed now. */
   readonly isUpload: boolean;
+  /** Whether a thief may have unwrapped the key of this upload, and can no longer unwrap a new one. */
+  readonly isKeyStolen?: boolean;
   readonly head: ObjectHead;
   /** The head as it is stored, in base64. */
   readonly sealedHead: string;
@@ -71,7 +73,7 @@ export class Planner {
       throw new Obstacle('It is under a customer-provided key (SSE-C). Copy it with that key.');
     }
     const destination = await this.#destinationOf(candidate);
-    if (await this.#isAt(candidate, destination)) return undefined;
+    if (!candidate.isKeyStolen && (await this.#isAt(candidate, destination))) return undefined;
     await this.#authorise(candidate, destination);
     return destination;
   }

@@ -7,6 +7,7 @@
  * an error after which clients send it again.
  */
 
+import { findLatestSecuring } from '../../../../platform/auth/theft.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
@@ -15,6 +16,7 @@ import { openPartHead, sealPartHead } from '../../envelope/part-list.ts';
 import { inheritKeys } from '../earlier-keys.ts';
 import { newLock } from '../lock.ts';
 import {
+  exposureOf,
   type PartRow,
   partTable,
   type StoredPart,
@@ -72,12 +74,14 @@ async function planUpload(
   const head = await uploadHead(bucket, key, upload, s3);
   const { created: modified, head: sealedHead } = upload.value;
   const lock = newLock(bucket.value.lock, upload.value.lock, s3.clock.now());
+  const { since, accounts } = exposureOf(upload.value, bucket.value.account);
   const candidate = {
     ...upload.value,
     ...(lock && { lock }),
     key,
     version: undefined,
     isUpload: true,
+    isKeyStolen: since < (await findLatestSecuring(s3.rows, accounts)),
     earlier: [],
     modified,
     head,
@@ -117,7 +121,7 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
       // The client may have replaced a part since an earlier round.
       for (const [from, to] of encrypted) if (!old.has(from)) content.discard(to.generation);
       const change = joinChanges(
-        uploadTable.update(upload, { ...upload.value, head, wrap: keys.wrap }),
+        uploadTable.update(upload, { ...upload.value, head, wrap: keys.wrap, rekeyed: rekey.call.time }),
         updates,
         expectNoOtherParts(upload, parts),
         s3.content.release([...old]),

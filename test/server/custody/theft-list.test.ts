@@ -1,0 +1,120 @@
+/** What stays on the list after a theft, and what takes it off. The rows are written in this process. */
+
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
+import { Collector } from '../../../src/server/custody/collect/collector.ts';
+import { contentsOf } from '../../../src/server/custody/collect/objects.ts';
+import { theftReport } from '../../../src/server/custody/theft/report.ts';
+import { reportTheft } from '../../../src/server/platform/auth/theft.ts';
+import { RENEWAL_ROW } from '../../../src/server/platform/database/pending-renewal.ts';
+import { endStolenSeal } from '../../../src/server/seal/stolen.ts';
+import { findOutsideRights } from '../../../src/server/services/lockholm/index.ts';
+import { newUploadId } from '../../../src/server/services/s3/model/multipart/uploads.ts';
+import { policyOf } from '../../support/any-service.ts';
+import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms } from '../../support/kms.ts';
+import { deleteRow, overwriteRow } from '../../support/rows.ts';
+import { type Given, sourcesOf, withCredential } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const { rows, clock } = kms;
+const account = { id: ACCOUNT, name: 'shop', created: clock.time };
+await overwriteRow(rows, 'account', ACCOUNT, account);
+
+const nextDay = (): number => (clock.time += DAY_MS);
+const report = async () => rows.commit(await reportTheft(rows, nextDay()));
+const rotate = () => endStolenSeal(rows, nextDay());
+const secure = () => overwriteRow(rows, 'account', ACCOUNT, { ...account, secured: nextDay() });
+const steal = () => report().then(rotate);
+
+async function listed(given?: Given): Promise<readonly string[]> {
+  const { theft } = await Collector.open(sourcesOf(kms, given));
+  return (await theftReport(theft ?? assert.fail())).remaining.map(({ name }) => name);
+}
+
+function addInRegion(table: 'hsm-cluster' | 'volume', id: string, more: object): Promise<void> {
+  const value = { id, account: ACCOUNT, region: REGION, created: nextDay(), tags: [], ...more };
+  return overwriteRow(rows, table, `${ACCOUNT}/${REGION}/${id}`, value);
+}
+
+test('a cluster from before the account was secured is listed, also after later thefts', async () => {
+  const addCluster = (id: string) =>
+    addInRegion('hsm-cluster', id, { family: id, state: 'ACTIVE', start: 'locked', hsms: [] });
+  const clusters = async () => (await listed()).filter((name) => name.startsWith('cluster-'));
+  await steal();
+  await addCluster('cluster-suspect');
+  await secure();
+  await addCluster('cluster-own');
+  assert.deepEqual(await clusters(), ['cluster-suspect']);
+  for (const step of [report, report, rotate, secure, steal, secure]) {
+    await step();
+    assert.deepEqual(await clusters(), ['cluster-suspect']);
+  }
+});
+
+test('a rotated key is listed while its new material waits for the backup', async () => {
+  const { Arn: KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  await steal();
+  await secure();
+  await kms.call('RotateKeyOnDemand', { KeyId });
+  const { CurrentKeyMaterialId } = (await kms.call('DescribeKey', { KeyId })).KeyMetadata;
+  const isMaterialWithheld = (id: string) => id.endsWith(CurrentKeyMaterialId);
+  assert.ok((await listed({ sources: { isMaterialWithheld } })).includes(KeyId));
+  assert.ok(!(await listed()).includes(KeyId));
+});
+
+test('an upload from before the account was secured is listed, and its object counts as that old', async () => {
+  await steal();
+  const created = nextDay();
+  const { Arn: keyArn, CurrentKeyMaterialId: materialId } = (await kms.call('CreateKey')).KeyMetadata;
+  const wrap = { by: 'kms', keyArn, materialId };
+  const bucket = { account: ACCOUNT, region: REGION, created, encryption: { algorithm: 'AES256' } };
+  await overwriteRow(rows, 'bucket', 'files', bucket);
+  await overwriteRow(rows, 'bucket-by-account', `${ACCOUNT}/files`, {});
+  await secure();
+  for (const [times, isListed] of [
+    [{ created }, true],
+    [{ created, rekeyed: created }, true],
+    [{ created, rekeyed: nextDay() }, false],
+    [{ created: nextDay() }, false],
+  ] as const) {
+    await overwriteRow(rows, 'upload', 'files/large', { wrap, ...times });
+    assert.equal((await listed()).includes('s3://files'), isListed, JSON.stringify(times));
+  }
+  const parts = { upload: newUploadId(created) };
+  await overwriteRow(rows, 'object', 'files/large', { wrap, parts, modified: nextDay(), earlier: [] });
+  assert.equal((await contentsOf(rows, 'files', 'large'))?.written, created);
+});
+
+test('an access key in the data folder is listed, although it is new', async () => {
+  await withCredential(kms);
+  assert.ok((await listed()).includes('credentials file'));
+  assert.ok(!(await listed({ machine: { accessKeysInFolder: [] } })).includes('credentials file'));
+});
+
+test('a new volume is listed if it is not encrypted', async () => {
+  await addInRegion('volume', 'vol-plain', { pool: 'pool', state: 'available', earlier: [] });
+  assert.ok((await listed()).includes('vol-plain'));
+});
+
+test('an unfinished renewal is listed', async () => {
+  await overwriteRow(rows, 'setting', RENEWAL_ROW, { pending: { done: [] } });
+  assert.ok((await listed()).includes('renewal'));
+  await deleteRow(rows, 'setting', RENEWAL_ROW);
+  assert.ok(!(await listed()).includes('renewal'));
+});
+
+test('each audience of an OIDC provider is a right to confirm', async () => {
+  await overwriteRow(rows, 'iam', 'AOPA1', { account: ACCOUNT, name: 'id.example', clientIds: ['a', 'b'] });
+  const reasons = (await findOutsideRights(rows, ACCOUNT)).map(({ Why }) => Why);
+  assert.match(reasons.join(), /audience a\..*audience b\./);
+});
+
+test('a statement for everybody admits the other accounts that its conditions name', async () => {
+  const Condition = { StringEquals: { 'aws:PrincipalAccount': [ACCOUNT, OTHER_ACCOUNT] } };
+  const trust = policyOf({ Effect: 'Allow', Principal: '*', Action: 'sts:AssumeRole', Condition });
+  await overwriteRow(rows, 'iam', 'AROA1', { account: ACCOUNT, name: 'door', path: '/', trust });
+  const right = (await findOutsideRights(rows, ACCOUNT)).find(({ Name }) => Name.endsWith('role/door'));
+  assert.deepEqual(right?.admits, ['*', OTHER_ACCOUNT]);
+});
