@@ -86,8 +86,8 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
 ];
 
 /**
- * Returns the credentials files that have an access key. Those in the data folder never get a new key, because
- * the thief may get that folder again.
+ * Returns the credentials files that have an access key. Those in the data folder never get a new key,
+ * because the thief may get that folder again.
  */
 async function findFiles({ data }: Options, accessKeyId: string) {
   const all = await filesWithKey([awsFiles(process.env)[1], join(data, 'credentials')], accessKeyId);

@@ -48,9 +48,9 @@ export const uploadTable = defineTable<UploadRow>({
 export type StoredUpload = Stored<UploadRow>;
 
 /**
- * Returns since when an upload has had its object key, and the accounts that may ask KMS to unwrap it. A thief
- * who had the files and could act in one of them since then can decrypt every later part. `owner` is the
- * bucket's account.
+ * Returns since when an upload has had its object key, and the accounts that may ask KMS to unwrap it. A
+ * thief who had the files and could act in one of them since then can decrypt every later part. `owner` is
+ * the bucket's account.
  */
 export function exposureOf({ created, rekeyed = created, wrap }: UploadRow, owner: string) {
   const accounts = wrap.by === 'kms' ? [owner, accountInArn(wrap.keyArn) ?? owner] : [];
