@@ -79,7 +79,7 @@ const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, opti
     `  - ${Name}: ${Why}`,
     ...Steps.map((step) => `      ${withTarget(step, options)}`),
   ]),
-  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest)}`,
+  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest, ...(options.yes ? ['--yes'] : []))}`,
 ];
 
 const credentialsFiles = ({ data }: Options) => [awsFiles(process.env)[1], join(data, 'credentials')];

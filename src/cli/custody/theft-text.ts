@@ -2,6 +2,7 @@
 
 import { printable } from '../../base/text/printable.ts';
 import type { TheftReport } from '../../server/custody/model/report.ts';
+import { describeFinishedList } from '../../server/custody/theft/words.ts';
 import { type Target, withTarget } from '../command-line.ts';
 import { paragraph, wrapText } from '../text-layout.ts';
 
@@ -9,9 +10,8 @@ type Item = TheftReport['remaining'][number];
 
 export function theftText({ reported, forEver, remaining }: TheftReport, width: number, target: Target) {
   const state =
-    remaining.length === 0
-      ? 'Nothing remains to be done: the thief cannot read data that is encrypted from now on.'
-      : 'It reads new data until these steps are done, in this order. NEW_KEY is a key that you create once the account is secured.';
+    describeFinishedList(remaining) ??
+    'It reads new data until these steps are done, in this order. NEW_KEY is a key that you create once the account is secured.';
   return [
     `THEFT OF SEAL AND DATA, reported on ${reported}`,
     ...paragraph(`${forEver} ${state}`, width, '  '),

@@ -55,7 +55,7 @@ const sealCopy: Check = (checkup) => {
   if (folder === null)
     return problem(
       'No copy of the seal is known. Without the seal, no backup can be restored.',
-      `cp ${quoteForShell(path)} /REMOVABLE-DISK/seal && ${name}`,
+      `cp ${existsSync(path) ? quoteForShell(path) : '/PATH/OF/SEAL'} /REMOVABLE-DISK/seal && ${name}`,
     );
   const copy = join(folder, 'seal');
   const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;

@@ -1,5 +1,6 @@
 /** Checks that the server runs, would start again, and is watched. */
 
+import { existsSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
@@ -35,9 +36,21 @@ const settings: Check = (checkup) => {
     settings: { seal, backup },
     status,
     command,
+    file,
+    set,
   } = checkup;
+  const atStart = startProblems.map((text) => problem(text, command('serve', '--check')));
+  // A restart would fail. The command omits the path that the front reports, because the front may lie.
+  if (status !== undefined && status.Seal.Path !== seal && !existsSync(seal))
+    return [
+      problem(
+        'The running server has a seal that the settings do not name, perhaps from serve --seal. Give its path:',
+        file === undefined ? `LOCKHOLM_SEAL=/PATH/OF/SEAL ${command('doctor')}` : set('seal=/PATH/OF/SEAL'),
+      ),
+      ...atStart,
+    ];
   return [
-    ...startProblems.map((text) => problem(text, command('serve', '--check'))),
+    ...atStart,
     status !== undefined &&
       (status.Seal.Path !== seal || (status.Backup.Repository ?? null) !== backup) &&
       problem(

@@ -191,6 +191,13 @@ for (const [name, [given, reason, hasSteps]] of Object.entries(gaps))
     assert.equal(then?.level, hasSteps ? 'for-now' : undefined);
   });
 
+test('under a quorum, the answer blames the earlier backups, and has the command that deletes each', async () => {
+  const { because, steps } = await ask('HSM user', { earlier: {} });
+  assert.match(because, /may get around the quorum through an earlier backup/);
+  assert.match(steps.join('\n'), /shorten the wait.*\n.*delete-backup .* backup-earlier\nWait until/);
+  assert.match((await ask('HSM user', { cluster: { quorum: undefined } })).because, /export the key through/);
+});
+
 test('later backups, clusters and losses leave the quorum counted', async () => {
   const { level } = await ask('HSM administrator', {
     cluster: {
@@ -223,6 +230,7 @@ test('without a quorum, the report offers one to your people, and not against th
       `aws cloudhsmv2 delete-backup --region ${REGION} --backup-id backup-earlier`,
     ],
   );
+  assert.match(steps.join('\n'), /erase that file and unlock-code.txt.*\n.*Value=keeper/);
   assert.match(steps.at(-1) ?? '', new RegExp(`^Wait until ${dateIn(22 + LATE)}`));
   assert.doesNotMatch((await reporter.ask('provider', ID)).steps.join(), /quorum/);
   assert.deepEqual((await reporter.ask('you', ID)).steps, []);

@@ -146,6 +146,9 @@ test('the engineer is stopped until two administrators approve, and the receipt 
   assert.match(listed, /alice asks to export the key "archive".*You give up.*Approvals: 0 of 2/s);
   assert.ok(listed.includes(`SHA-256 ${recipient}`), listed);
 
+  const [lookUp = ''] = /lockholm audit tail .*/.exec(listed) ?? [];
+  assert.ok((await run(`${lookUp} --profile shop`)).includes(`"${recipient}"`));
+
   assert.match(await run(first, { env: { REQUEST } }), /needs 1 more/);
   assert.ok((await run(exportKey, { exitCode: 1 })).includes(`${REQUEST} needs the approval of 1 more`));
   await assert.rejects(encrypt('alias/archive'), /not found/);
@@ -154,6 +157,10 @@ test('the engineer is stopped until two administrators approve, and the receipt 
   await encrypt('alias/archive');
 
   assert.match(await run(receipts), / alice .* bob,carol\n/);
+  const advice = await run(receipts.replace('alice', 'bob'), { exitCode: 1 });
+  const [readLog = ''] = /lockholm hsm audit list .*/.exec(advice) ?? [];
+  const address = (await cluster()).Hsms?.[1]?.EniIp ?? '';
+  assert.match(await run(readLog.replace('HOST:PORT', address)), /WRAP_KEY .*bob,carol/);
   assert.doesNotMatch(await run('lockholm hsm key list --user alice'), /export-to-kms/);
   assert.match(await run(first, { env: { REQUEST }, exitCode: 1 }), /No HSM that was asked has the request/);
 });

@@ -659,7 +659,8 @@ export type TheftItemKind =
   | 'bucket'
   | 'volume'
   | 'snapshot'
-  | 'hsm-cluster';
+  | 'hsm-cluster'
+  | 'hsm-key';
 
 export interface TheftItem {
   readonly Kind: TheftItemKind;
@@ -1601,6 +1602,7 @@ export const theftItemKindValues = [
   'volume',
   'snapshot',
   'hsm-cluster',
+  'hsm-key',
 ] as const;
 const theftItemKind: Shape = { type: 'string', enum: theftItemKindValues };
 

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { printTable } from '../../output.ts';
+import { Failure } from '../../failure.ts';
+import { printTable, quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { writeOutput } from '../files.ts';
@@ -16,7 +17,13 @@ export function registerReceipts(key: Command): void {
     .addOption(filterOption('--filter').makeOptionMandatory())
     .option('--folder <folder>', 'write each receipt into this folder, named by its hash', parsePath);
   setAnswerAction(addLoginOptions(command), async (options) => {
-    const { receipts, exports } = await withUserSession(options, async ({ connection }) => {
+    const { receipts, exports } = await withUserSession(options, async ({ connection, role, user }) => {
+      if (role === 'admin')
+        throw new Failure(
+          'Only a crypto user can list the receipts of a key. The log of the HSM that exported it has the export ' +
+            '(WRAP_KEY or READ_KEY) and its approvers:\n' +
+            `  lockholm hsm audit list --hsm HOST:PORT --user ${quoteForShell(user)}`,
+        );
       const { handle } = await findOne(connection, options.filter);
       const found = (await connection.call('listExports', { handle })).receipts.map((each) =>
         Buffer.from(each),

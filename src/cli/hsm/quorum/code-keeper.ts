@@ -23,9 +23,12 @@ export const stepsAfterReplacement = (clusterId: string, user: string): string =
   `The cluster has a quorum. If only the keeper has seen this code, continue on another machine:
   1. Change the password that you typed here:
        ${changePasswordCommand(user)}
-  2. Record the keeper for the custody report:
+  2. Give the keeper the former unlock code too. Only that code opens the earlier backups.
+  3. Make sure that admin can log in without admin-password.txt. Then erase that file and unlock-code.txt from the
+     machines of the server and the HSMs (default: ~/lockholm-secrets/${clusterId}), and every other copy of the code.
+  4. Only then tell the custody report, which cannot check it, that the files are gone and a keeper has the code:
        ${secretsTagCommand(clusterId, 'keeper')}
-  3. Remove unlock-code.txt from the folder of secrets. That code opens the earlier backups until they are gone:
+  5. See how to get rid of the earlier backups:
        lockholm custody ask "HSM user" ${clusterId} --steps
-If an administrator has seen this code, record that instead:
+If an administrator has seen this code, use this in step 4:
   ${secretsTagCommand(clusterId, 'elsewhere')}`;

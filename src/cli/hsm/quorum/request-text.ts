@@ -31,7 +31,9 @@ function wrappingKeyLines(key: KeyShown): readonly string[] {
   if (key.fingerprint !== '')
     return [
       `the public key with the SHA-256 ${key.fingerprint}`,
-      'The HSM cannot tell who has the private key. Get this fingerprint from the intended recipient.',
+      'The HSM cannot tell who has the private key: it may be the requester. If it is this server’s KMS, the',
+      'fingerprint is in: lockholm audit tail --event GetParametersForImport --since 1d --json',
+      'Any other recipient can compute it: openssl pkey -pubin -in KEY.pem -outform DER | sha256sum',
     ];
   const staysInside = key.origin === 'generated' && key.neverExtractable;
   return [

@@ -214,7 +214,7 @@ const missing = (path: string): SealError =>
   new SealError(
     'missing',
     `There is no seal at ${path}, and the data cannot be decrypted without its original seal. ` +
-      'Put the file back, or name it with --seal.',
+      'Put the file back, or give its path in the setting "seal" (LOCKHOLM_SEAL, or --seal of serve).',
   );
 
 const link = (path: string): SealError =>

@@ -6,7 +6,7 @@
 import { secretsTagCommand, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
 import { REPLACED_DATA } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
-import type { FamilyQuorum, QuorumGap } from '../collect/hsm-facts.ts';
+import type { EarlierBackup, FamilyQuorum, QuorumGap } from '../collect/hsm-facts.ts';
 import type { KnownBackup } from '../collect/sources.ts';
 import { joinWords, namesOf } from '../words/party-names.ts';
 import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
@@ -41,6 +41,7 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
       steps: [
         'Choose a keeper for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only the keeper may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
         `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
+        'Give the keeper the former code too. Make sure that admin can log in without admin-password.txt. Then erase that file and unlock-code.txt from the machines of the server and the HSMs. The next command states that they are gone.',
         secretsTagCommand(cluster, WITH_KEEPER, region),
       ],
     },
@@ -136,8 +137,10 @@ export function quorumAdvice(
   const work = [...gaps.flatMap((gap) => gapWords(gap).steps ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
-  const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then keep the former unlock code, which opens them.`;
-  const steps = [...work, ...(mustWait ? [wait] : []), ...serverBackupSteps(lasting)];
+  const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then the keeper keeps the former unlock code, which opens them.`;
+  // While a gap is open, more backups become earlier ones.
+  const shortcut = gaps.length === 0 ? earlyDeletionSteps(open.flatMap(({ backups }) => backups)) : [];
+  const steps = [...work, ...shortcut, ...(mustWait ? [wait] : []), ...serverBackupSteps(lasting)];
   const what = gaps.some(({ kind }) => kind === 'no quorum')
     ? 'set a quorum of HSM administrators'
     : work.length + lasting.length > 0
@@ -146,11 +149,21 @@ export function quorumAdvice(
   return { what, steps };
 }
 
+const deleteCommand = ({ id, region }: EarlierBackup): string =>
+  `aws cloudhsmv2 delete-backup --region ${region} --backup-id ${id}`;
+
+function earlyDeletionSteps(backups: readonly EarlierBackup[]): readonly string[] {
+  const expiring = backups.filter(({ until, isDeleted }) => until !== undefined && !isDeleted);
+  if (expiring.length === 0) return [];
+  return [
+    'You can shorten the wait by deleting these backups, which takes seven days. First make sure that a later backup exists, and that you need no key that only they have. Then ask again for the date.',
+    ...expiring.map(deleteCommand),
+  ];
+}
+
 function removalSteps({ backups }: FamilyQuorum): readonly string[] {
   const left = backups.flatMap(({ id, isLeftOnMachine }) => (isLeftOnMachine ? id : []));
-  const deletions = backups.flatMap(({ id, region, until }) =>
-    until === undefined ? `aws cloudhsmv2 delete-backup --region ${region} --backup-id ${id}` : [],
-  );
+  const deletions = backups.filter(({ until }) => until === undefined).map(deleteCommand);
   return [
     ...(left.length > 0 ? [`Reconnect the machines that still have the deleted ${joinWords(left)}.`] : []),
     ...(deletions.length > 0 ? ['Make sure that you need no key that only the following backups have.'] : []),

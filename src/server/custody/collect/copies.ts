@@ -7,7 +7,7 @@ import type { Subject } from '../../../custody/judge.ts';
 import { ANYBODY } from '../../../custody/names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { allImports, type Export, exportsOf, importsOf, sameMaterial } from '../../services/kms/index.ts';
-import type { HsmMaterialName } from './hsm-facts.ts';
+import type { HsmFacts, HsmMaterialName } from './hsm-facts.ts';
 import { type KeyHistory, type KeyName, kmsKeyHistory, type MaterialHistory } from './key-history.ts';
 import { isImportersOnly } from './materials.ts';
 import type { Sources } from './sources.ts';
@@ -46,8 +46,13 @@ export interface Copy {
   readonly material: string;
 }
 
+interface CopySources {
+  readonly rows: Rows;
+  readonly hsm: Pick<HsmFacts, 'ownerOf'>;
+}
+
 /** Finds the other KMS keys that have the same material as one of `keys`. */
-export async function copiesOf(sources: Sources, keys: readonly KeyHistory[]): Promise<readonly Copy[]> {
+export async function copiesOf(sources: CopySources, keys: readonly KeyHistory[]): Promise<readonly Copy[]> {
   const all = keys.flatMap((key) => key.materials.map((material) => ({ key, material })));
   const found = await Promise.all(
     all.map(async (of) => {
@@ -91,7 +96,7 @@ export function interchangeableKeys(
 
 /** Returns the keys that have this material, as `<account>/<region>/<key id>/<material id>`. */
 async function placesOf(
-  { rows, hsm }: Sources,
+  { rows, hsm }: CopySources,
   { account }: KeyHistory,
   material: MaterialHistory,
 ): Promise<readonly string[]> {

@@ -86,6 +86,8 @@ export interface EarlierBackup {
   readonly region: string;
   /** When it will be gone, or was, in milliseconds since the epoch. Undefined if it does not expire. */
   readonly until: number | undefined;
+  /** Whether its deletion has been requested. */
+  readonly isDeleted: boolean;
   /** Whether it is deleted, but a machine that cannot be reached still has its file. */
   readonly isLeftOnMachine: boolean;
 }

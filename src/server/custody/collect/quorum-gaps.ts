@@ -123,7 +123,8 @@ function endOf(backup: BackupRecord, cluster: ClusterRecord): number | undefined
 function describeIfPresent(backup: BackupRecord, until: number | undefined): readonly EarlierBackup[] {
   const { id, region, state } = backup;
   const isLeftOnMachine = state === 'DELETED' && remoteCopiesOf(backup).length > 0;
-  return state === 'DELETED' && !isLeftOnMachine ? [] : [{ id, region, until, isLeftOnMachine }];
+  const isDeleted = state === 'DELETED' || state === 'PENDING_DELETION';
+  return state === 'DELETED' && !isLeftOnMachine ? [] : [{ id, region, until, isDeleted, isLeftOnMachine }];
 }
 
 /** A backup of the server has the files of the HSM backups that were on its machine at the time. */

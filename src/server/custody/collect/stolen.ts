@@ -18,6 +18,7 @@ import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/index.ts';
 import type { Disk } from '../../services/ec2/index.ts';
+import { type Copy, copiesOf } from './copies.ts';
 import { type Disks, protectionOf } from './disks.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 
@@ -36,6 +37,8 @@ interface StolenParts {
   readonly accessKeys: readonly Stored<AccessKey>[];
   /** The clusters whose files the thief can decrypt or that it may have created, including deleted ones. */
   readonly clusters: readonly ClusterRecord[];
+  /** Finds the other keys that have a material of this one. */
+  readonly findCopies: (key: KeyHistory) => Promise<readonly Copy[]>;
 }
 
 export class Stolen {
@@ -43,13 +46,15 @@ export class Stolen {
   readonly accounts: readonly Account[];
   readonly accessKeys: StolenParts['accessKeys'];
   readonly clusters: StolenParts['clusters'];
+  readonly #findCopies: StolenParts['findCopies'];
   readonly #accessEnded: ReadonlyMap<string, number>;
 
-  private constructor({ theft, accounts, accessKeys, clusters }: StolenParts) {
+  private constructor({ theft, accounts, accessKeys, clusters, findCopies }: StolenParts) {
     this.theft = theft;
     this.accounts = accounts;
     this.accessKeys = accessKeys;
     this.clusters = clusters;
+    this.#findCopies = findCopies;
     this.#accessEnded = new Map(accounts.map((account) => [account.id, accessEnded(theft, account)]));
   }
 
@@ -61,7 +66,9 @@ export class Stolen {
     const suspects = new Set(
       clusters.filter((each) => mayBeThiefs(theft, accounts, each)).map(({ id }) => id),
     );
+    const ownerOf = async (clusterId: string) => clusters.find(({ id }) => id === clusterId)?.account;
     return new Stolen({
+      findCopies: (key) => copiesOf({ rows, hsm: { ownerOf } }, [key]),
       theft,
       accounts,
       accessKeys: await findStolenAccessKeys(rows, theft, accounts),
@@ -99,9 +106,18 @@ export class Stolen {
     return since < (isImported ? this.accessEnded(account) : this.before);
   }
 
-  /** Like `hasMaterial`, by the material's id. A key that the viewer cannot see is its owner's concern. */
-  hasMaterialOf(key: KeyHistory | undefined, id: string): boolean {
-    return key?.materials.some((each) => each.id === id && this.hasMaterial(key, each)) === true;
+  /**
+   * Whether the thief has a material, from this key or from any copy that the verdicts count (related.ts).
+   * A key that the viewer cannot see is its owner's concern.
+   */
+  async hasMaterialOf(key: KeyHistory | undefined, id: string): Promise<boolean> {
+    const material = key?.materials.find((each) => each.id === id);
+    if (key === undefined || material === undefined) return false;
+    if (this.hasMaterial(key, material)) return true;
+    const copies = await this.#findCopies({ ...key, materials: [material] });
+    return copies.some((copy) =>
+      copy.key.materials.some((each) => each.id === copy.material && this.hasMaterial(copy.key, each)),
+    );
   }
 
   /**
@@ -114,7 +130,7 @@ export class Stolen {
     if (pool.some(({ account, created }) => created < this.accessEnded(account))) return true;
     for (const each of [disk, ...disk.earlier.filter((source) => source.pool === disk.pool)]) {
       const { under, history } = await protectionOf(rows, disk, each);
-      if (this.hasMaterialOf(history, under.material)) return true;
+      if (await this.hasMaterialOf(history, under.material)) return true;
     }
     return false;
   }

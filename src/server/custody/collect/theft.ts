@@ -72,11 +72,13 @@ async function contentFacts(stolen: Stolen, context: TheftContext): Promise<read
   const { rows, disks, related } = context;
   const { subject, disk, earlier = [] } = related.question;
   const since = disk ? disks.firstWritten(disk) : contentSince(related.question);
+  const rewrappedFromStolen = await Array.fromAsync(
+    earlier,
+    ({ isRewrapped, under }) => isRewrapped && stolen.hasMaterialOf(under?.key, under?.material ?? ''),
+  );
   const hasDataKey =
     since < stolen.before ||
-    earlier.some(
-      ({ isRewrapped, under }) => isRewrapped && stolen.hasMaterialOf(under?.key, under?.material ?? ''),
-    ) ||
+    rewrappedFromStolen.includes(true) ||
     (disk !== undefined && (await stolen.hasDisk(rows, disks, disk)));
   if ('object' in subject && hasDataKey)
     return [

@@ -1,8 +1,16 @@
 /** What reports and answers say about a quorum of HSM administrators. */
 
+import { isYes } from '../../../custody/levels.ts';
+import { FRONT } from '../../../custody/names.ts';
+import { ruleNumbers } from '../../../custody/rules/clause.ts';
+import type { Answer } from '../ask/ask.ts';
+import { decidingStep } from '../ask/path-phrase.ts';
 import { quorumAdvice, uncountedQuorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected } from '../collect/collector.ts';
 import { countedQuorum } from '../collect/hsm-quorum.ts';
+import { pathOf, type Standing } from '../rate/ladder.ts';
+import { nameOfActor } from '../rate/main-parties.ts';
+import { capitalize } from '../words/party-names.ts';
 import { ASSUMES } from './words.ts';
 
 const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
@@ -10,6 +18,31 @@ const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different pers
 /** Returns what an answer rests on if it counts a quorum. */
 export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
   holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
+
+/**
+ * A quorum with a gap is judged as if it were not set, so the proof is an export that the HSMs would refuse.
+ * This keeps the level, and gives the real reason instead.
+ */
+export function withQuorumReason(answer: Answer, { holdings }: Collected, standing: Standing): Answer {
+  const proof = isYes(standing.level) ? pathOf(standing)?.step : undefined;
+  const step = proof && decidingStep(proof);
+  const isExport =
+    step?.rule === ruleNumbers.wrappingRevealsMaterial &&
+    !step.facts.some((fact) => 'process' in fact && fact.process === FRONT);
+  const gaps = holdings.flatMap(({ cluster }) => cluster.quorum?.gaps ?? []);
+  const isSetButUncounted =
+    holdings.every(
+      ({ cluster }) => (cluster.quorum?.size ?? 1) > 1 && countedQuorum(cluster) === undefined,
+    ) && !gaps.some(({ kind }) => kind === 'no quorum');
+  if (!isExport || !isSetButUncounted) return answer;
+  const name = capitalize(nameOfActor(standing.judged, standing.actor));
+  const how = gaps.length > 0 ? ', which still has gaps' : ' through an earlier backup';
+  return {
+    ...answer,
+    because: `${name} may get around the quorum${how}.`,
+    noticed: answer.noticed && 'You may not notice.',
+  };
+}
 
 /** Returns the paragraphs of a report about the quorum, and the offer of one if it would help. */
 export function quorumNotes(name: string, collected: Collected): readonly string[] {

@@ -56,6 +56,7 @@ import { caveatsOf, thiefCaveats } from './caveats.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
+import { withQuorumReason } from './quorum-notes.ts';
 import { shortName } from './words.ts';
 
 export interface FullAnswer extends Answer {
@@ -298,7 +299,8 @@ export class Reporter {
       audience,
     });
     const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
-    const answer = await withTheftAdvice(answerOf(standing, calls, advice), collector.theft, found, standing);
+    const explained = withQuorumReason(answerOf(standing, calls, advice), collected, standing);
+    const answer = await withTheftAdvice(explained, collector.theft, found, standing);
     const log = await describeLog(this.#parts.tree);
     // A hypothetical answer must stay short, so the caveat about thieves moves to its notes.
     const aboutThief = thiefCaveats(answer.level, actor);

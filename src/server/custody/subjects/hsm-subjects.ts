@@ -55,7 +55,7 @@ function foundKey(cluster: ClusterRecord, exportedKey: ExportedKey): FoundSubjec
 }
 
 /** Returns the keys that any cluster of the same family exported or imported, without duplicates. */
-async function transferredKeys(
+export async function transferredKeys(
   rows: Rows,
   { account, family }: ClusterRecord,
 ): Promise<readonly ExportedKey[]> {

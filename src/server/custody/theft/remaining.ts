@@ -13,6 +13,7 @@ import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { bucketName } from '../../../custody/names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import {
   arnOf,
@@ -26,9 +27,10 @@ import { canRotateAway, findOutsideRights } from '../../services/lockholm/index.
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import type { Disks } from '../collect/disks.ts';
-import { type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
+import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
 import { SECURE_ACCOUNT, type Stolen } from '../collect/stolen.ts';
+import { transferredKeys } from '../subjects/hsm-subjects.ts';
 
 export interface Scope {
   readonly rows: Rows;
@@ -39,7 +41,17 @@ export interface Scope {
   readonly only?: readonly string[];
 }
 
-const finders = [accessKeys, rights, proxyCredentials, keyStores, kmsKeys, buckets, volumes, clusters];
+const finders = [
+  accessKeys,
+  rights,
+  proxyCredentials,
+  keyStores,
+  kmsKeys,
+  buckets,
+  volumes,
+  clusters,
+  hsmKeys,
+];
 
 export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
@@ -86,16 +98,22 @@ async function* proxyCredentials({ rows, stolen, account }: Scope): AsyncGenerat
 }
 
 async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`))
-    if (holdsCredential(store) && store.credential.since < stolen.before)
-      yield {
-        Kind: 'key-store',
-        Name: store.id,
-        Why: 'The thief has the password with which the server logs in to its HSMs.',
-        Steps: ['disconnect', 'connect'].map(
-          (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
-        ),
-      };
+  for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`)) {
+    if (!holdsCredential(store) || store.credential.since >= stolen.before) continue;
+    const quorum = (await rows.get(clusterTable, `${account}/${store.region}/${store.clusterId}`))?.value
+      .quorum;
+    const approval = quorum
+      ? `, which needs the approval of ${quorum.size} HSM administrators: have them ready`
+      : '';
+    yield {
+      Kind: 'key-store',
+      Name: store.id,
+      Why: `The thief has the password with which the server logs in to its HSMs. Its keys cannot be used until it is connected again${approval}.`,
+      Steps: ['disconnect', 'connect'].map(
+        (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
+      ),
+    };
+  }
 }
 
 /** A key that is not enabled protects nothing new. It returns to the list if it is enabled again. */
@@ -105,13 +123,13 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     await yieldIfDue();
     const Name = arnOf(key);
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
-    if (!hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key))) continue;
+    if (!(await hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key)))) continue;
     yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
   }
 }
 
 /** The row of a key in HSMs lists no material, and such a key has only one. */
-function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): boolean {
+async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): Promise<boolean> {
   const current = key?.record?.materials.find(({ state }) => state === 'CURRENT') ?? key?.materials.at(-1);
   return current !== undefined && stolen.hasMaterialOf(key, current.id);
 }
@@ -142,10 +160,11 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
     const keys: KeyHistory[] = [];
     for (const { key: name, material } of (await contentsOf(rows, bucket.id))?.under ?? []) {
       const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
-      if (key !== undefined && stolen.hasMaterialOf(key, material)) keys.push(key);
+      if (key !== undefined && (await stolen.hasMaterialOf(key, material))) keys.push(key);
     }
     if (keys.length === 0) continue;
-    const flags = keys.some((key) => needsOtherKey(stolen, key)) ? ['--key', 'NEW_KEY'] : [];
+    const needs = await Array.fromAsync(keys, (key) => needsOtherKey(stolen, key));
+    const flags = needs.includes(true) ? ['--key', 'NEW_KEY'] : [];
     yield {
       Kind: 'bucket',
       Name,
@@ -155,9 +174,9 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
   }
 }
 
-const needsOtherKey = (stolen: Stolen, key: KeyHistory): boolean =>
+const needsOtherKey = async (stolen: Stolen, key: KeyHistory): Promise<boolean> =>
   key.record?.manager === 'CUSTOMER' &&
-  hasStolenCurrentMaterial(stolen, key) &&
+  (await hasStolenCurrentMaterial(stolen, key)) &&
   !canRotateAway(stolen.theft, key.record);
 
 async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
@@ -212,4 +231,30 @@ async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
           sh`aws cloudhsmv2 delete-cluster --region ${region} --cluster-id ${id}`,
         ],
       };
+}
+
+/**
+ * Lists the originals of keys that were exported to KMS, in clusters that are not listed as a whole. HSMs do
+ * not report the deletion of a user's key, so these stay on the list until their cluster is deleted.
+ */
+async function* hsmKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, stolen, account } = scope;
+  for await (const { value: cluster } of scanAll(rows, clusterTable, `${account}/`)) {
+    if (cluster.state === 'DELETED' || stolen.clusters.some(({ id }) => id === cluster.id)) continue;
+    for (const transferred of await transferredKeys(rows, cluster)) {
+      await yieldIfDue();
+      const key = hsmKeyHistory(cluster, transferred);
+      if (!isAsked(scope, key.nameInFacts) || !(await hasStolenCurrentMaterial(stolen, key))) continue;
+      const filter = `key-reference=0x${transferred.handle}`;
+      yield {
+        Kind: 'hsm-key',
+        Name: key.nameInFacts,
+        Why: 'The thief has its material, because it was exported to KMS. It stays listed after its deletion, which the server cannot see.',
+        Steps: [
+          'Generate a new key in the HSMs, and move the data and users of this one and its copies there. Withdraw any public key of this one.',
+          sh`lockholm hsm key delete --cluster-id ${cluster.id} --filter ${filter} --user OWNER`,
+        ],
+      };
+    }
+  }
 }

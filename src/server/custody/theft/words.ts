@@ -1,10 +1,17 @@
 import type { TheftReport } from '../model/report.ts';
 
+/** Returns the state of a list that is empty, or has only items whose end the server cannot see. */
+export function describeFinishedList(remaining: TheftReport['remaining']): string | undefined {
+  if (remaining.some(({ kind }) => kind !== 'hsm-key')) return undefined;
+  return remaining.length === 0
+    ? 'Nothing remains to be done: the thief cannot read data that is encrypted from now on.'
+    : 'The thief can read new data under the HSM keys that lockholm custody report lists. If you have replaced those, nothing else remains.';
+}
+
 /** Describes a theft in one paragraph, for a place that has no room for the list. */
-export function theftSummary({ reported, forEver, remaining: { length } }: TheftReport): string {
+export function theftSummary({ reported, forEver, remaining }: TheftReport): string {
   const state =
-    length === 0
-      ? 'Nothing remains to be done.'
-      : `The thief can still read new data. For the steps that remain (${length}), run: lockholm custody report`;
+    describeFinishedList(remaining) ??
+    `The thief can still read new data. For the steps that remain (${remaining.length}), run: lockholm custody report`;
   return `The operator reported on ${reported} that the seal and the data were stolen. ${forEver} ${state}`;
 }
