@@ -31,8 +31,8 @@ import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
 import { SECURE_ACCOUNT, type Stolen, type TheftParts } from '../collect/stolen.ts';
-import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
+import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
 
 export interface Scope extends TheftParts {
   readonly account: AccountId;
@@ -135,7 +135,8 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     const Name = arnOf(key);
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
     const history = await kmsKeyHistory(rows, key);
-    if (await hasStolenCurrentMaterial(stolen, history)) yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    if (await hasStolenCurrentMaterial(stolen, history))
+      yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
     else if (await usesStolenMaterial(scope, key, history))
       yield {
         Kind: 'key',
@@ -146,7 +147,11 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
   }
 }
 
-async function usesStolenMaterial(scope: Scope, key: KeyRecord, history: KeyHistory | undefined): Promise<boolean> {
+async function usesStolenMaterial(
+  scope: Scope,
+  key: KeyRecord,
+  history: KeyHistory | undefined,
+): Promise<boolean> {
   if (key.materials.length < 2) return false;
   return scope.stolen.hasMaterialOf(history, usableMaterialId(key, { has: scope.isMaterialWithheld }));
 }
