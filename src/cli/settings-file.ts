@@ -74,7 +74,7 @@ function frontFolders(base: string, settings: Readonly<Record<string, unknown>>)
   );
 }
 
-/** The file need not be valid by itself, because a server may add flags. */
+/** The file need not be valid alone, because a server may add flags. */
 function frontFoldersOfFile(file: string): readonly string[] {
   try {
     return frontFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
