@@ -10,7 +10,7 @@ import { compileDecoder } from '../server/platform/api/json/decode.ts';
 import { compileEncoder } from '../server/platform/api/json/encode.ts';
 import { parseXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
 import { parseXmlError, type S3Query, s3Path } from '../server/platform/bucket/s3-wire.ts';
-import { caOverrideAdvice, loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
+import { loadProfile, type Profile, type ProfileOptions, untrustedAdvice } from './api-profile.ts';
 import { Failure } from './failure.ts';
 import { proxyAgent } from './proxy-agent.ts';
 
@@ -122,7 +122,7 @@ export class ApiClient {
   }
 
   async #send(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
-    const { endpoint, region, credentials, ca, caOverride } = this.#profile;
+    const { endpoint, region, credentials, ca, caFile } = this.#profile;
     const signed = aws4.sign(
       { service, region, method, host: endpoint.host, path, headers: { ...headers }, body },
       credentials,
@@ -144,7 +144,7 @@ export class ApiClient {
       });
     } catch (error) {
       const advice =
-        caOverrideAdvice(error, caOverride) ??
+        untrustedAdvice(error, caFile) ??
         "Check that the server runs, and the profile's endpoint_url and ca_bundle.";
       throw new Failure(
         `The call to ${endpoint.origin} failed: ${messageOf(error)}. ${advice}`,

@@ -12,6 +12,7 @@ import { readFileIfExists } from '../base/files/durable-file.ts';
 import { type AwsCredentials, credentialsIn, parseSection } from '../server/platform/bucket/aws-files.ts';
 import { Failure } from './failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from './options.ts';
+import { quoteForShell } from './output.ts';
 import type { ServerOptions } from './program.ts';
 
 export interface Profile {
@@ -20,8 +21,8 @@ export interface Profile {
   readonly credentials: AwsCredentials;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
-  /** The value of AWS_CA_BUNDLE, if `ca` comes from there. */
-  readonly caOverride?: string | undefined;
+  /** The path of the file that `ca` comes from. */
+  readonly caFile?: string | undefined;
   /** The verifier key of the server's log, from the join file. */
   readonly logKey?: string;
 }
@@ -63,7 +64,7 @@ export async function loadProfile(
   service?: string,
 ): Promise<Profile> {
   const settings = await selectProfile(options, env);
-  const { url, ca, local } = await findServer(options, env, settings, service);
+  const { url, ca, caFile, local } = await findServer(options, env, settings, service);
   const endpoint = URL.parse(url ?? '');
   if (url === undefined && options.profile !== undefined && Object.keys(settings).length === 0)
     throw new Failure(`There is no profile ${options.profile}. To list them: aws configure list-profiles`);
@@ -79,9 +80,9 @@ export async function loadProfile(
   return {
     endpoint,
     region,
-    credentials: credentialsOf(settings, options.profile),
+    credentials: credentialsOf(settings, options),
     ca,
-    caOverride: env.AWS_CA_BUNDLE,
+    caFile,
     ...(logKey && { logKey }),
   };
 }
@@ -104,18 +105,20 @@ export async function findServer(
     options.endpointUrl || endpointInEnvironment(env, service) || settings.endpoint_url || local.endpoint_url;
   const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
-  return { url, ca, local };
+  return { url, ca, caFile: bundle || undefined, local };
 }
 
-/**
- * Returns advice if `error` is about an untrusted certificate, and AWS_CA_BUNDLE has the value `caOverride`.
- */
-export function caOverrideAdvice(error: unknown, caOverride: string | undefined): string | undefined {
+/** Returns advice if `error` is about a certificate that the CA in `caFile` has not signed. */
+export function untrustedAdvice(error: unknown, caFile: string | undefined): string | undefined {
   const isUntrusted = /self.signed certificate|unable to (?:verify|get)|certificate signature/.test(
     messageOf(error),
   );
-  if (!caOverride || !isUntrusted) return undefined;
-  return `AWS_CA_BUNDLE overrides the profile's ca_bundle, and ${caOverride} lacks this server's CA. Run: unset AWS_CA_BUNDLE`;
+  if (!caFile || !isUntrusted) return undefined;
+  const advice =
+    `${caFile} lacks this server's CA. If the operator has replaced the CA, as after a theft, get the data folder's tls/ca.pem ` +
+    `over a channel that you trust, and run: cp ca.pem ${quoteForShell(caFile)}`;
+  if (caFile !== process.env.AWS_CA_BUNDLE) return advice;
+  return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
 }
 
 /** Returns the paths of the user's config and credentials files. */
@@ -145,7 +148,10 @@ export async function selectProfile(
   return local.aws_access_key_id ? local : own;
 }
 
-function credentialsOf(settings: ProfileSettings, profile: string | undefined): Profile['credentials'] {
+/** `lockholm init` moves the first account's root access key out of the data folder. */
+export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECOVERY_FOLDER/credentials';
+
+function credentialsOf(settings: ProfileSettings, { profile, data }: ProfileOptions): Profile['credentials'] {
   const credentials = credentialsIn(settings);
   if (settings.role_arn || (!credentials && settings.credential_process)) {
     throw new Failure(
@@ -156,7 +162,8 @@ function credentialsOf(settings: ProfileSettings, profile: string | undefined): 
   if (credentials) return credentials;
   throw new Failure(
     profile === undefined
-      ? 'No credentials were found. Name a profile with --profile, or the data folder with --data.'
+      ? `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
+          `If lockholm init made the server, those of the first account are in its recovery folder: ${USE_RECOVERY_CREDENTIALS}`
       : `The profile ${profile} has no access key. Add one: aws configure --profile ${profile}`,
   );
 }

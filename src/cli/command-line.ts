@@ -21,6 +21,8 @@ export const commandLine = (target: Target, ...words: readonly string[]): string
 
 const API_COMMAND =
   /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|hsm machine remove)/;
+/** The profile of a join file has the server's address, so these need no other flag. */
+const WITH_JOINED_PROFILE = /^lockholm account (?:join|secure) .*--profile /;
 const AWS_COMMAND = /^aws \w+ [\w-]+/;
 const OPERATOR_COMMAND = /^lockholm (?:admin reload|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
 
@@ -29,6 +31,7 @@ export function withTarget(line: string, target: Target): string {
   const { data, ...remote } = target;
   const insert = (name: RegExp, flags: Target) =>
     line.replace(name, (words) => [words, ...serverFlags(flags).map(quoteForShell)].join(' '));
+  if (WITH_JOINED_PROFILE.test(line)) return line;
   if (API_COMMAND.test(line)) return insert(API_COMMAND, target);
   if (!OPERATOR_COMMAND.test(line)) return insert(AWS_COMMAND, remote);
   // These commands log in to the HSMs as the tenant's users, which the operator cannot do.

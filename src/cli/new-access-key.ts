@@ -10,6 +10,7 @@ import {
   s3ControlSection,
 } from '../server/operator/accounts/aws-files.ts';
 import { type JoinFile, onlyCertificates } from '../server/operator/accounts/join-file.ts';
+import { newRootProfile } from '../server/platform/auth/root-key-steps.ts';
 import type { addKeyOptions } from './account/key-options.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import type { OptionsOf } from './options.ts';
@@ -34,6 +35,8 @@ export interface NewKey {
   readonly endpoint: string;
   /** The default Region of the profile. */
   readonly region: string;
+  /** The path of the CA of `--tls auto`, if the server uses that. */
+  readonly caFile?: string | undefined;
 }
 
 /**
@@ -105,10 +108,12 @@ const writeJoinFile = (file: string, text: string): Promise<void> =>
     throw new Failure(`${file} could not be written (${error.message}): its content is shown above.`);
   });
 
-const showJoinFile = (file: string, { account, endpoint }: JoinFile): void =>
+/** Only a server without custodians writes the file in clear, so it has no join code. */
+const showJoinFile = (file: string, { account, endpoint, administrator }: JoinFile): void =>
   print(
     `${file} has secret access keys of account ${account} at ${endpoint}.\n` +
-      `Give it to the owner over a private channel, and delete your copy. The owner runs:\n  lockholm account join ${quoteForShell(file)}`,
+      `Give it to the owner over a private channel, and delete your copy. The owner runs:\n  lockholm account join ${quoteForShell(file)} --trust-sender` +
+      (administrator === undefined ? ` --profile ${newRootProfile(account)}` : ''),
   );
 
 const withoutSecrets = (answer: object): object =>
@@ -146,11 +151,12 @@ const advice = (profile: string): string =>
   `Keep ${rootProfile(profile)}, the account's root, in case the administrator is locked out.\n`;
 
 function showKey(profile: string, made: NewKey): void {
-  const { accountId, root, endpoint, region } = made;
+  const { accountId, root, endpoint, region, caFile } = made;
+  const trust = caFile === undefined ? '' : `ca_bundle = ${caFile}\n`;
   const all = sections(profile, made);
   const credentials = all.map(([name, key]) => credentialsSection(name, inAwsForm(key)));
   const config = all.map(
-    ([name]) => configSection(name, endpoint, region) + s3ControlSection(name, endpoint),
+    ([name]) => configSection(name, endpoint, region) + trust + s3ControlSection(name, endpoint),
   );
   const intro =
     root === undefined
@@ -159,13 +165,16 @@ function showKey(profile: string, made: NewKey): void {
   print(
     `${intro}\nFor ~/.aws/credentials:\n\n${credentials.join('\n')}\n` +
       `For ~/.aws/config:\n\n${config.join('\n')}\n` +
+      (caFile === undefined
+        ? ''
+        : 'For another user or machine, copy the file of ca_bundle too, and name the copy.\n') +
       `Then: aws --profile ${quoteForShell(profile)} kms list-keys`,
   );
 }
 
 function showProfile(
   { file, profile }: ProfileLocation,
-  { accountId, key, root, endpoint, region }: NewKey,
+  { accountId, key, root, endpoint, region, caFile }: NewKey,
 ): void {
   const intro =
     root === undefined
@@ -174,6 +183,7 @@ function showProfile(
   print(
     `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
       `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${quoteForShell(profile)}\n` +
-      `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}`,
+      `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}` +
+      (caFile === undefined ? '' : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}`),
   );
 }

@@ -1,12 +1,16 @@
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { DAY_MS } from '../base/clock.ts';
 import { lockholmVersion } from '../base/files/version.ts';
 import type { Status } from '../server/operator/operations/get-status.ts';
 import { serverProblems } from '../server/operator/problems.ts';
+import { authorityPath } from '../server/operator/tls/authority-files.ts';
 import { DATABASE_SILENT } from '../server/platform/database/catch-up.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
+import { commandLine } from './command-line.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
+import type { NewKey } from './new-access-key.ts';
 import { callOperator, OperatorFailure, unreadyReason } from './operator-client.ts';
 import type { OptionsOf } from './options.ts';
 import { printFacts, printJson } from './output.ts';
@@ -40,9 +44,14 @@ export function registerStatus(program: Command): void {
   });
 }
 
-function showStatus(status: Status, { json, check }: Options): void {
+function showStatus(status: Status, { json, check, data }: Options): void {
   if (json) printJson(status);
-  else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
+  else
+    printFacts([
+      ...(check ? [] : factsOf(status)),
+      ['theft', ...theftText(status, data)],
+      ['problems', ...problemsText(status)],
+    ]);
   if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
   if (check && status.Problems.length > 0)
     throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
@@ -67,9 +76,14 @@ const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
   );
 
 /** The settings that a client profile needs, apart from keys. */
-export async function clientDefaults(data: string): Promise<{ endpoint: string; region: string }> {
-  const { Endpoint, ClientRegion } = await callOperator(data, 'GetStatus', {});
-  return { endpoint: Endpoint, region: ClientRegion };
+export async function clientDefaults(data: string): Promise<Pick<NewKey, 'endpoint' | 'region' | 'caFile'>> {
+  const { Endpoint, ClientRegion, Certificates } = await callOperator(data, 'GetStatus', {});
+  const hasLocalCa = Certificates.some(({ Use }) => Use === 'local-ca');
+  return {
+    endpoint: Endpoint,
+    region: ClientRegion,
+    caFile: hasLocalCa ? authorityPath(resolve(data)) : undefined,
+  };
 }
 
 type StatusLine = readonly [name: string, ...lines: string[]];
@@ -118,9 +132,21 @@ function databaseText({ Database }: Status): readonly string[] {
   return [Url, `${readableSize(Space.FreeBytes)} free of ${readableSize(Space.Bytes)}`];
 }
 
-const problemsText = ({ Problems }: Pick<Status, 'Problems'>): readonly string[] =>
+/** Only the custody report knows whether keys, buckets and volumes remain. */
+function theftText({ Theft }: Status, data: string): readonly string[] {
+  if (Theft === undefined) return [];
+  const { Reported, UnsecuredAccounts: count } = Theft;
+  const unsecured =
+    count === 0 ? '' : `; ${count} ${count === 1 ? 'account is' : 'accounts are'} NOT SECURED`;
+  return [
+    `reported on ${Reported}${unsecured}`,
+    `for the steps that remain: ${commandLine({ data }, 'custody', 'report')}`,
+  ];
+}
+
+const problemsText = ({ Problems, Theft }: Pick<Status, 'Problems' | 'Theft'>): readonly string[] =>
   Problems.length === 0
-    ? ['none']
+    ? [Theft?.UnsecuredAccounts ? 'none besides the theft' : 'none']
     : Problems.flatMap(({ Kind, Level, Summary, Detail, Advice }) => [
         `${Kind} (${Level}): ${Detail}`,
         ...`${Summary} ${Advice}`.split(/(?<=\.) /).map((sentence) => `  ${sentence}`),

@@ -8,11 +8,11 @@ import { retry } from '../base/scheduling/retry.ts';
 import { addressText } from '../keys/hsm/client/address.ts';
 import {
   addProfileOptions,
-  caOverrideAdvice,
   endpointInEnvironment,
   findServer,
   type ProfileOptions,
   selectProfile,
+  untrustedAdvice,
 } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason } from './operator-client.ts';
@@ -75,13 +75,19 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
   const isForFolder = !given && (!hasProfile || hasOwnConfig);
   let endpoint = usesSocket ? options.data : given || configured;
+  let trusted: string | undefined;
   const deadline = performance.now() + seconds * 1000;
   const attempt = async () => {
     // A held server's port is closed, so only its socket shows the hold.
     if (usesSocket || (isForFolder && (await reportsHold(options.data))))
       return await requireReady(options.data, deadline - performance.now());
-    const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
+    const { url, ca, caFile } = await findServer(
+      options,
+      env,
+      hasProfile ? await selectProfile(options, env) : {},
+    );
     endpoint = url || configured;
+    trusted = caFile;
     await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
     return endpoint;
   };
@@ -99,7 +105,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     // A call that waits for the database looks like a server that hangs.
     const reason =
       (usesSocket && (await unreadyReason(options.data))) ||
-      caOverrideAdvice(error, env.AWS_CA_BUNDLE) ||
+      untrustedAdvice(error, trusted) ||
       messageOf(error);
     throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
   }

@@ -27,6 +27,8 @@ test('a printed command gets those flags of the current one that it accepts', ()
       operator,
       'lockholm custody declare --data /srv/data --seal KEEPER',
     ],
+    ['lockholm account join a.join --trust-sender --profile new', tenant],
+    ['lockholm account secure --profile new', { ...operator, ...tenant }],
     ['Move the seal.', tenant],
   ] as const)
     assert.equal(withTarget(line, target), expected);

@@ -1,10 +1,16 @@
 /** Formats the list of what remains to be done after a theft. */
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { TheftReport } from '../../server/custody/model/report.ts';
 import { describeFinishedList } from '../../server/custody/theft/words.ts';
+import { USE_RECOVERY_CREDENTIALS } from '../api-profile.ts';
 import { type Target, withTarget } from '../command-line.ts';
+import { quoteForShell } from '../output.ts';
 import { paragraph, wrapText } from '../text-layout.ts';
+import { isTenant } from './connection.ts';
 
 type Item = TheftReport['remaining'][number];
 
@@ -17,12 +23,40 @@ export function theftText({ reported, forEver, remaining }: TheftReport, width: 
     ...paragraph(`${forEver} ${state}`, width, '  '),
     ...[...Map.groupBy(remaining, ({ account }) => account)].flatMap(([account, items]) => [
       '',
-      account === '' ? '  For the operator:' : `  For the owner of account ${account}:`,
-      ...itemLines(items, width, target),
+      ...groupLines(account, items, width, target),
     ]),
     '',
   ];
 }
+
+/** The operator sees the steps of every account, but its own flags and credentials reach only the first. */
+function groupLines(
+  account: string,
+  items: readonly Item[],
+  width: number,
+  target: Target,
+): readonly string[] {
+  const { data } = target;
+  const heading = account === '' ? '  For the operator' : `  For the owner of account ${account}`;
+  if (data === undefined || isTenant({ ...target, data }))
+    return [`${heading}:`, ...itemLines(items, width, target)];
+  if (account === '') return [`${heading}:`, ...itemLines(items.map(withDataFolder(data)), width, target)];
+  if (account !== FIRST_ACCOUNT)
+    return [`${heading}, whose profile is PROFILE:`, ...itemLines(items, width, { profile: 'PROFILE' })];
+  const hasCredentials = process.env.AWS_SHARED_CREDENTIALS_FILE || existsSync(join(data, 'credentials'));
+  const credentials = [
+    '  - Its root access key is not in the data folder. If lockholm init moved it, first run:',
+    `      ${USE_RECOVERY_CREDENTIALS}`,
+  ];
+  return [`${heading}:`, ...(hasCredentials ? [] : credentials), ...itemLines(items, width, target)];
+}
+
+const withDataFolder =
+  (data: string) =>
+  (item: Item): Item => ({
+    ...item,
+    steps: item.steps.map((step) => step.replaceAll('DATA_FOLDER', () => quoteForShell(data))),
+  });
 
 /** Commands are not wrapped, so that they can be copied. Items with the same steps show them once. */
 const itemLines = (items: readonly Item[], width: number, target: Target): readonly string[] =>

@@ -17,10 +17,10 @@ import { joinWords, partyWords } from '../words/party-names.ts';
 const LISTED = 3;
 
 export async function custodianNotes(
-  { custodianContext: { custodians, people, credentials }, backups, machine }: Collector,
+  { custodianContext: { custodians, people, credentials }, backups, machine, theft }: Collector,
   { rows, now, approvedActions = () => listActions(rows) }: Sources,
 ): Promise<readonly string[]> {
-  const sealed = sealNotes(machine);
+  const sealed = sealNotes(machine, theft !== undefined);
   if (custodians === undefined)
     return ['This server has no custodians: its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
@@ -61,7 +61,7 @@ export async function custodianNotes(
   ];
 }
 
-function sealNotes(machine: Machine): readonly string[] {
+function sealNotes(machine: Machine, hasTheft: boolean): readonly string[] {
   // The seals of nodes can have different slots, but they have the same root key.
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const { rotated } = machine.seal;
@@ -72,9 +72,12 @@ function sealNotes(machine: Machine): readonly string[] {
     ),
   ];
   if (rotated === undefined) return slots;
+  const oldKeys = hasTheft
+    ? 'For the reported theft, the report lists each stolen key that is still in use.'
+    : 'It still has the access keys and KMS keys of that time, unless they were replaced.';
   return [
     ...slots,
-    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. It still has the access keys and KMS keys of that time, unless they were replaced.`,
+    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. ${oldKeys}`,
   ];
 }
 

@@ -73,7 +73,8 @@ async function namesOf(
   const type = encryptedTypes.find(({ table }) => table.name === stage);
   if (type !== undefined) return found.map(type.nameOf).map((at) => type.arn(at, at.name));
   const ids = found.map(({ id }) => id);
-  if (stage === 's3-root') return ids.map(sseS3Name);
+  // The rows ACCOUNT/ID are later materials of the account's root.
+  if (stage === 's3-root') return ids.filter((id) => !id.includes('/')).map(sseS3Name);
   if (stage === 'bucket') return ids.map(bucketName);
   if (stage === 'hsm-cluster') return ids.map((id) => id.split('/')[2] ?? '');
   const keys = new Map(ids.flatMap(keyIn).map((name) => [keyArn(name, name.id), name]));

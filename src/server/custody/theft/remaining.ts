@@ -29,8 +29,9 @@ import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import type { Disks } from '../collect/disks.ts';
 import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import { SECURE_ACCOUNT, type Stolen } from '../collect/stolen.ts';
+import type { Stolen } from '../collect/stolen.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
+import { securingSteps } from './securing.ts';
 
 export interface Scope {
   readonly rows: Rows;
@@ -61,8 +62,9 @@ export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]>
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
 
-async function* accessKeys({ stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  const Steps = [SECURE_ACCOUNT];
+async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { stolen, account } = scope;
+  const Steps = await securingSteps(scope, account);
   if (!stolen.isSecured(account))
     yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
   for (const { id, value } of stolen.accessKeys) {

@@ -12,6 +12,17 @@ import type { TheftParts } from '../collect/stolen.ts';
 import type { TheftReport } from '../model/report.ts';
 import type { Standing } from '../rate/ladder.ts';
 import { findRemaining } from './remaining.ts';
+import { findOwnerToContact } from './securing.ts';
+
+/** The item leaves the list at the restart, so the error for an untrusted certificate repeats the rest. */
+const REPLACE_AUTHORITY = [
+  'Stop the server.',
+  'rm -r DATA_FOLDER/tls',
+  'Start the server again. It creates a new CA, which clients refuse until they have it.',
+  'If lockholm init made the server: cp DATA_FOLDER/tls/ca.pem RECOVERY_FOLDER/ca.pem',
+  'Give DATA_FOLDER/tls/ca.pem to every tenant and application, in place of the stolen CA.',
+  'For a profile: cp ca.pem "$(aws configure get ca_bundle --profile PROFILE)"',
+];
 
 const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
   account,
@@ -23,7 +34,8 @@ const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
 
 export async function theftReport(parts: TheftParts): Promise<TheftReport> {
   const { theft, accounts } = parts.stolen;
-  const remaining = (await findOnServer(parts)).map((item) => lowerItem('', item));
+  const owners = await Array.fromAsync(accounts, ({ id }) => findOwnerToContact(parts, id));
+  const remaining = [...(await findOnServer(parts)), ...owners.flat()].map((item) => lowerItem('', item));
   for (const { id: account } of accounts)
     for (const item of await findRemaining({ ...parts, account })) remaining.push(lowerItem(account, item));
   const until = theft.rotated === undefined ? 'the rotation of the seal' : toIsoTime(theft.rotated);
@@ -51,7 +63,7 @@ async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<re
     add(
       'certificate authority',
       'The thief has the key of the authority of --tls auto, and can pose as the server.',
-      'Stop the server, remove the folder tls from the data folder, and start it with --tls auto. Give every client the new CA.',
+      ...REPLACE_AUTHORITY,
     );
   if (theft.rotated !== undefined && (await findPendingRenewal(rows)) !== undefined)
     add(
@@ -87,7 +99,11 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
     ...keys.map(({ nameInFacts }) => nameInFacts),
     ...bucketKeys.map(({ bucket }) => bucketName(bucket.id)),
   ];
-  const items = [...(await findOnServer(parts)), ...(await findRemaining({ ...parts, account, only }))];
+  const items = [
+    ...(await findOnServer(parts)),
+    ...(await findOwnerToContact(parts, account)),
+    ...(await findRemaining({ ...parts, account, only })),
+  ];
   // Securing the account shows the rights, and asks which of them to keep.
   const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';

@@ -17,7 +17,6 @@ import {
   requireRecipient,
 } from '../../platform/service/custodians/recipients.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeySecret, secretOf } from './access-key-secret.ts';
 import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
@@ -93,7 +92,10 @@ export const createAccount = (parts: OperatorParts) =>
         });
       const { Recipient: recipient } = input;
       if (recipient !== undefined) {
-        if (call.approved === undefined) throw noCustodians();
+        if (call.approved === undefined)
+          throw validationError(
+            'This server has no custodians, so it needs no recipient. Omit --recipient, and write the file for the owner with --out FILE.',
+          );
         const EncryptedCredentials = await encryptToRecipient(recipient, await joinFile());
         await call.commit(joinChanges(change, recipientTable.insert(id, { recipient })));
         return { AccountId: id, Name: made.account.name, EncryptedCredentials };

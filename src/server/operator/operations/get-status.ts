@@ -13,6 +13,7 @@ import { backupStatusShape } from '../../backup/status.ts';
 import type { Declared } from '../../custody/records/declarations.ts';
 import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
+import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
 import type { JobStatus } from '../../platform/database/nodes.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
@@ -92,6 +93,8 @@ const output = structure(
     /** Absent before the first one, and while the stored tree is refused. */
     Checkpoint: checkpointShape,
     Accounts: count,
+    /** The latest reported theft of seal and data, and the number of accounts in which its thief can act. */
+    Theft: structure({ Reported: text, UnsecuredAccounts: count }),
     Backup: backupStatusShape,
     Jobs: structure(
       {
@@ -126,6 +129,7 @@ const output = structure(
     'Nodes',
     'ObjectBucket',
     'Sandbox',
+    'Theft',
   ],
 );
 
@@ -149,6 +153,7 @@ export const getStatus = (parts: OperatorParts) =>
         journal.catchUp().catch(() => undefined),
       ]);
       const { checkpoint, doubt } = await parts.tree.status();
+      const theft = await getTheft(parts.rows).catch(() => undefined);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
       return {
@@ -198,6 +203,12 @@ export const getStatus = (parts: OperatorParts) =>
         },
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         Accounts: accounts.length,
+        ...(theft && {
+          Theft: {
+            Reported: isoTime(theft.reported),
+            UnsecuredAccounts: accounts.filter((each) => accessEnded(theft, each) === Infinity).length,
+          },
+        }),
         Backup: await parts.backup(),
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),

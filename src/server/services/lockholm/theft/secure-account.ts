@@ -14,6 +14,7 @@ import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
 import { accountTable, listAccounts } from '../../../platform/auth/accounts.ts';
 import { userTable } from '../../../platform/auth/directory/entity.ts';
+import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../../platform/auth/root-key-steps.ts';
 import {
   accessEnded,
   findStolenAccessKeys,
@@ -26,6 +27,7 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { findConfirmedRecipient } from '../../../platform/service/custodians/recipients.ts';
+import { getRules } from '../../../platform/service/custodians/rules.ts';
 import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
@@ -52,6 +54,19 @@ async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
   return { theft, key, stored, isSecured: Number.isFinite(accessEnded(theft, stored.value)) };
 }
 
+async function noConfirmedRecipient(rows: Rows, account: AccountId): Promise<ServiceError> {
+  if ((await getRules(rows)) !== undefined)
+    return validationError(
+      'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
+        'If you had one, set it again with lockholm account recipient. Otherwise ask the custodians for lockholm account announce-recipient.',
+    );
+  const [join, secure] = secureWithIssuedKeyCommands(account);
+  return validationError(
+    'The thief has this access key too, and the account has no recipient to which a new one could be encrypted. ' +
+      `Ask the operator to run "${issueRootKeyCommand(account)}" and to give you the file. Then run "${join}" and "${secure}".`,
+  );
+}
+
 export const createRecoveryKey = operation('CreateRecoveryKey', {
   on: noResource,
   accepts: 'all',
@@ -62,12 +77,7 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
     const { stored, isSecured } = await loadTheft(call, rows);
     if (isSecured) throw validationError('The account is secured already.');
     const recipient = await findConfirmedRecipient(rows, account, call.time);
-    if (recipient === undefined)
-      throw validationError(
-        'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
-          'If you had one, set it again with lockholm account recipient. Otherwise ask the operator to run ' +
-          `"lockholm account create-access-key ${account}", and repeat this command with the new key.`,
-      );
+    if (recipient === undefined) throw await noConfirmedRecipient(rows, account);
     const { accessKeyId, secret, change } = await newRootAccessKey(engine, clock, account, 'recovery');
     const EncryptedSecret = await encryptToRecipient(recipient, secret);
     call.record.responseElements = { accessKeyId, recipient };
