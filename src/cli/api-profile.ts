@@ -15,14 +15,20 @@ import { type OptionsOf, type OrUndefined, optionGroup } from './options.ts';
 import { quoteForShell } from './output.ts';
 import type { ServerOptions } from './program.ts';
 
+export interface CaFile {
+  readonly path: string;
+  /** Whether AWS_CA_BUNDLE names it, which overrides the profile. */
+  readonly isOverride: boolean;
+}
+
 export interface Profile {
   readonly endpoint: URL;
   readonly region: string;
   readonly credentials: AwsCredentials;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
-  /** The path of the file that `ca` comes from. */
-  readonly caFile?: string | undefined;
+  /** The file that `ca` comes from. */
+  readonly caFile?: CaFile | undefined;
   /** The verifier key of the server's log, from the join file. */
   readonly logKey?: string;
 }
@@ -105,19 +111,20 @@ export async function findServer(
     options.endpointUrl || endpointInEnvironment(env, service) || settings.endpoint_url || local.endpoint_url;
   const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
-  return { url, ca, caFile: bundle || undefined, local };
+  const caFile = bundle ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE) } : undefined;
+  return { url, ca, caFile, local };
 }
 
 /** Returns advice if `error` is about a certificate that the CA in `caFile` has not signed. */
-export function untrustedAdvice(error: unknown, caFile: string | undefined): string | undefined {
+export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): string | undefined {
   const isUntrusted = /self.signed certificate|unable to (?:verify|get)|certificate signature/.test(
     messageOf(error),
   );
   if (!caFile || !isUntrusted) return undefined;
   const advice =
-    `${caFile} lacks this server's CA. If the operator has replaced the CA, as after a theft, get the data folder's tls/ca.pem ` +
-    `over a channel that you trust, and run: cp ca.pem ${quoteForShell(caFile)}`;
-  if (caFile !== process.env.AWS_CA_BUNDLE) return advice;
+    `${caFile.path} lacks this server's CA. If the operator has replaced the CA, as after a theft, get the data folder's tls/ca.pem ` +
+    `over a channel that you trust, and run: cp ca.pem ${quoteForShell(caFile.path)}`;
+  if (!caFile.isOverride) return advice;
   return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
 }
 

@@ -8,6 +8,7 @@ import { retry } from '../base/scheduling/retry.ts';
 import { addressText } from '../keys/hsm/client/address.ts';
 import {
   addProfileOptions,
+  type CaFile,
   endpointInEnvironment,
   findServer,
   type ProfileOptions,
@@ -75,7 +76,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
   const isForFolder = !given && (!hasProfile || hasOwnConfig);
   let endpoint = usesSocket ? options.data : given || configured;
-  let trusted: string | undefined;
+  let trusted: CaFile | undefined;
   const deadline = performance.now() + seconds * 1000;
   const attempt = async () => {
     // A held server's port is closed, so only its socket shows the hold.

@@ -45,7 +45,7 @@ function commandIn(text: string, start: string): string {
 }
 
 const SHOP = '111122223333';
-await operator(`mkdir recovery; mv ${data}/credentials ${data}/config recovery; cp ${data}/tls/ca.pem recovery
+await operator(`mkdir recovery; mv ${data}/credentials recovery; cp ${data}/tls/ca.pem recovery
   printf 'region = us-east-1\\nendpoint_url = %s\\nca_bundle = %s\\n' ${server.endpoint} "$PWD/recovery/ca.pem" >> recovery/credentials`);
 
 test('without custodians, a recipient is refused with advice, and the printed join works all the same', async () => {

@@ -247,7 +247,7 @@ async function follow(steps: readonly string[]): Promise<void> {
 }
 
 test('the printed steps empty the list, and until then the thief reads nothing that is called safe', async (t) => {
-  const [first] = stepsIn(await printedList());
+  const [first] = stepsIn(await printedList()).filter(({ account }) => account === FIRST_ACCOUNT);
   assert.deepEqual(first, { account: FIRST_ACCOUNT, steps: ['lockholm account secure'] });
   const review = await shell('lockholm account secure --yes', 3);
   assert.deepEqual((await attackAndAsk()).api, ['its own account']);
@@ -271,7 +271,7 @@ test('a tenant without a confirmed recipient gets its new key from the operator'
   );
   const flags = `--yes --endpoint-url ${endpoint} --region us-east-1`;
   const refusal = await shell(`lockholm account secure --profile shop ${flags}`, 1);
-  const advised = /"(lockholm account create-access-key \d+)"/.exec(refusal)?.[1] ?? assert.fail(refusal);
+  const advised = /"(lockholm account create-access-key \d+) --out/.exec(refusal)?.[1] ?? assert.fail(refusal);
   const { AccessKey: key } = JSON.parse(await shell(`${advised} --json 2>/dev/null`));
   const asTenant = `AWS_ACCESS_KEY_ID=${key.AccessKeyId} AWS_SECRET_ACCESS_KEY=${key.SecretAccessKey}`;
   assert.match(

@@ -8,7 +8,7 @@ import { SECURE_ACCOUNT, type TheftParts } from '../collect/stolen.ts';
 
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 
-/** Otherwise `account secure` gets the key itself: from the operator's socket, or encrypted to a recipient. */
+/** Otherwise `account secure` gets the key itself, from the operator's socket or through a recipient. */
 const needsIssuedKey = async ({ rows, stolen }: Parts, account: string): Promise<boolean> =>
   account !== FIRST_ACCOUNT && !stolen.isSecured(account) && (await getRules(rows)) === undefined;
 
