@@ -11,7 +11,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { bucketName } from '../../../custody/names.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
@@ -22,27 +22,27 @@ import {
   keyStoreTable,
   keyTable,
   regionsOf,
+  usableMaterialId,
 } from '../../services/kms/index.ts';
 import { canRotateAway, findOutsideRights } from '../../services/lockholm/index.ts';
+import { exposureOf, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
-import type { Disks } from '../collect/disks.ts';
 import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import type { Stolen } from '../collect/stolen.ts';
+import type { Stolen, TheftParts } from '../collect/stolen.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
+import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
 import { securingSteps } from './securing.ts';
 
-export interface Scope {
-  readonly rows: Rows;
-  readonly disks: Disks;
-  readonly stolen: Stolen;
+export interface Scope extends TheftParts {
   readonly account: AccountId;
   /** If it is set, only these keys, buckets, volumes and clusters are examined. */
   readonly only?: readonly string[];
 }
 
 const finders = [
+  credentialsFile,
   accessKeys,
   rights,
   proxyCredentials,
@@ -61,6 +61,17 @@ export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]>
 }
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
+
+async function* credentialsFile({ rows, accessKeysInFolder, account }: Scope): AsyncGenerator<TheftItem> {
+  const keys = await Array.fromAsync(accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
+  if (keys.some((key) => key?.value.account === account && key.value.status === 'Active'))
+    yield {
+      Kind: 'access-key',
+      Name: 'credentials file',
+      Why: 'It is in the server’s data folder, so a thief who gets the files can act in the account.',
+      Steps: MOVE_CREDENTIALS,
+    };
+}
 
 async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
   const { stolen, account } = scope;
@@ -125,9 +136,26 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     await yieldIfDue();
     const Name = arnOf(key);
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
-    if (!(await hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key)))) continue;
-    yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    const history = await kmsKeyHistory(rows, key);
+    if (await hasStolenCurrentMaterial(stolen, history))
+      yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    else if (await usesStolenMaterial(scope, key, history))
+      yield {
+        Kind: 'key',
+        Name,
+        Why: 'It uses stolen material until the backup has its new material.',
+        Steps: ['Wait for the backup. The operator can see what delays it with lockholm status.'],
+      };
   }
+}
+
+async function usesStolenMaterial(
+  scope: Scope,
+  key: KeyRecord,
+  history: KeyHistory | undefined,
+): Promise<boolean> {
+  if (key.materials.length < 2) return false;
+  return scope.stolen.hasMaterialOf(history, usableMaterialId(key, { has: scope.isMaterialWithheld }));
 }
 
 /** The row of a key in HSMs lists no material, and such a key has only one. */
@@ -164,16 +192,24 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
       const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
       if (key !== undefined && (await stolen.hasMaterialOf(key, material))) keys.push(key);
     }
-    if (keys.length === 0) continue;
+    if (keys.length === 0 && !(await hasStolenUpload(scope, bucket.id))) continue;
     const needs = await Array.fromAsync(keys, (key) => needsOtherKey(stolen, key));
     const flags = needs.includes(true) ? ['--key', 'NEW_KEY'] : [];
     yield {
       Kind: 'bucket',
       Name,
-      Why: 'It has objects or unfinished uploads under stolen material.',
+      Why: 'It has objects or unfinished uploads whose keys the thief may have.',
       Steps: [sh`lockholm key rekey ${[Name, ...flags]} --region ${bucket.value.region}`],
     };
   }
+}
+
+async function hasStolenUpload({ rows, stolen, account }: Scope, bucket: string): Promise<boolean> {
+  for await (const { value } of scanAll(rows, uploadTable, `${bucket}/`)) {
+    const { since, accounts } = exposureOf(value, account);
+    if (accounts.filter(stolen.isKnown).some((id) => since < stolen.accessEnded(id))) return true;
+  }
+  return false;
 }
 
 const needsOtherKey = async (stolen: Stolen, key: KeyHistory): Promise<boolean> =>
