@@ -275,7 +275,8 @@ test('a tenant without a confirmed recipient gets its new key from the operator'
   );
   const flags = `--yes --endpoint-url ${endpoint} --region us-east-1`;
   const refusal = await shell(`lockholm account secure --profile shop ${flags}`, 1);
-  const advised = /"(lockholm account create-access-key \d+) --out/.exec(refusal)?.[1] ?? assert.fail(refusal);
+  const advised =
+    /"(lockholm account create-access-key \d+) --out/.exec(refusal)?.[1] ?? assert.fail(refusal);
   const { AccessKey: key } = JSON.parse(await shell(`${advised} --json 2>/dev/null`));
   const asTenant = `AWS_ACCESS_KEY_ID=${key.AccessKeyId} AWS_SECRET_ACCESS_KEY=${key.SecretAccessKey}`;
   assert.match(
