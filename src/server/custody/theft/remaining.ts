@@ -30,9 +30,10 @@ import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import { SECURE_ACCOUNT, type Stolen, type TheftParts } from '../collect/stolen.ts';
+import type { Stolen, TheftParts } from '../collect/stolen.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
 import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
+import { securingSteps } from './securing.ts';
 
 export interface Scope extends TheftParts {
   readonly account: AccountId;
@@ -72,8 +73,9 @@ async function* credentialsFile({ rows, accessKeysInFolder, account }: Scope): A
     };
 }
 
-async function* accessKeys({ stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  const Steps = [SECURE_ACCOUNT];
+async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { stolen, account } = scope;
+  const Steps = await securingSteps(scope, account);
   if (!stolen.isSecured(account))
     yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
   for (const { id, value } of stolen.accessKeys) {
