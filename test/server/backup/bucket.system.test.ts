@@ -137,12 +137,13 @@ test('the alert about a failed pruning ends when the store is back', { timeout: 
 
 test('a store that ignores conditional writes gets no point', async () => {
   await site.server().stop();
-  const before = await keys();
+  const stored = async () => (await keys()).filter((key) => !key.startsWith('probe/'));
+  const before = await stored();
   proxy.choose = () => 'unconditional';
   await site.use('data');
   await until(async () => /ignores If-None-Match/.test((await site.status()).Problem ?? ''));
   await site.server().stop();
-  assert.deepEqual(await keys(), before);
+  assert.deepEqual(await stored(), before);
   proxy.choose = () => undefined;
 });
 

@@ -10,6 +10,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { readJournal } from '../../../src/cli/audit/journal.ts';
+import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { initBucketRepository } from '../../../src/server/backup/repository/bucket.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
@@ -253,10 +254,10 @@ test('a repository in a bucket follows nodes through a rotation of the seal, and
   await addKeys(b);
 
   await callOperator(a.data, 'RotateSeal', {});
-  copyFileSync(path('next-seal'), path('rotating'));
+  copyFileSync(nextSealPath(cluster.seal), path('rotating'));
   await Promise.all([a.stop(), b.stop()]);
   const rotated = await cluster.add({ args: ['--seal', path('rotating')] });
-  copyFileSync(path('next-seal'), path('rotated'));
+  copyFileSync(nextSealPath(path('rotating')), path('rotated'));
   const other = await cluster.add({ args: ['--seal', path('rotated')] });
   await addObjects(other, 'after');
   await addKeys(other);
