@@ -5,6 +5,10 @@ import { readFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ResumeFacts } from '../../../src/server/backup/operations/resume-account.ts';
+import { entryReader } from '../../../src/server/backup/recover/point-entries.ts';
+import { openPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
+import { listPoints } from '../../../src/server/backup/repository/repository.ts';
+import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { succeeded } from '../../support/any-service.ts';
@@ -16,6 +20,20 @@ const site = await startSite();
 const { path, kms, s3 } = site;
 const AccountId = '000000000000';
 after(() => site[Symbol.asyncDispose]());
+
+/** Returns the text of the events in a repository's points, where they are compressed. */
+async function eventsIn(name: string): Promise<string> {
+  const repository = folderRepository(path(name));
+  const bodies: Uint8Array[] = [];
+  for (const point of await listPoints(repository, 0)) {
+    const entriesOf = entryReader();
+    for await (const [head, body] of readRecords(repository, await openPoint(repository, point))) {
+      bodies.push(...unnumberedIn(head, body).map((event) => event.body));
+      for await (const { events } of entriesOf(head, body)) bodies.push(...events.map((event) => event.body));
+    }
+  }
+  return Buffer.concat(bodies).toString('latin1');
+}
 
 test('content that is deleted right after a cut is still copied', async () => {
   // The delays let the race happen; the test passes without them too.
@@ -50,7 +68,7 @@ test('the repository keeps expired material until pruning, as reported, and neve
   const EncryptedKeyMaterial = oaep()(Buffer.from(PublicKey, 'base64'), material).toString('base64');
   const ValidTo = Math.ceil(Date.now() / 1000) + 4;
   await kms('ImportKeyMaterial', { KeyId, ImportToken, EncryptedKeyMaterial, ValidTo });
-  const before = await held();
+  const before = (await held()) + (await eventsIn('repo'));
   const token =
     new RegExp(`"material","[^"]*${KeyId}[^{]*\\{"token":"([^"]+)`).exec(before)?.[1] ?? assert.fail();
   const seal = (await readFile(path('seal'), 'latin1')).slice(-40, -8);
@@ -62,7 +80,7 @@ test('the repository keeps expired material until pruning, as reported, and neve
     material.toString('base64'),
   ])
     assert.ok(!before.includes(secret), secret);
-  await until(async () => (await held()).includes('DeleteExpiredKeyMaterial'));
+  await until(async () => (await eventsIn('repo')).includes('DeleteExpiredKeyMaterial'));
   assert.match(await report(), /was deleted, but .{0,60}recoverable with the seal until \d{4}-/);
   await site.restore('past', ValidTo * 1000 - 1);
   await site.operator('PruneBackup');
@@ -80,6 +98,6 @@ test('an overdue deletion waits until its account is resumed', async () => {
     /expire-key-material/,
   );
   await until(async () =>
-    [...(await filesIn(path('new'))).values()].join().includes('DeleteExpiredKeyMaterial'),
+    (await eventsIn('new')).includes('DeleteExpiredKeyMaterial'),
   );
 });

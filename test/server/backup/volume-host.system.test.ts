@@ -6,12 +6,9 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import {
-  copyFileSync,
   existsSync,
-  mkdirSync,
   mkdtempSync,
   readdirSync,
-  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -193,10 +190,9 @@ test('after a host is abandoned, calls stop waiting, the old host is refused, an
   await host.stop('SIGTERM');
   assert.deepEqual(images(), before);
 
-  renameSync(path('new-host'), path('given-up'));
-  mkdirSync(path('new-host'), { mode: 0o700 });
-  for (const name of ['VERSION', 'volume-host-key'])
-    copyFileSync(path('given-up', name), path('new-host', name));
+  // The folder stays, because the server reads the key there and would restart its front for a new one.
+  for (const name of readdirSync(path('new-host')))
+    if (name !== 'VERSION' && name !== 'volume-host-key') rmSync(path('new-host', name), { recursive: true });
   host = await startHost('new-host', host.address);
   await until(async () => (await stateOf(unsaved)) === 'error');
   await until(
