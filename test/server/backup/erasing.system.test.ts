@@ -7,9 +7,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ResumeFacts } from '../../../src/server/backup/operations/resume-account.ts';
 import { entryReader } from '../../../src/server/backup/recover/point-entries.ts';
 import { openPoint, readRecords } from '../../../src/server/backup/repository/archive.ts';
+import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { listPoints } from '../../../src/server/backup/repository/repository.ts';
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
-import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { processesOf } from '../../support/processes.ts';
@@ -97,7 +97,5 @@ test('an overdue deletion waits until its account is resumed', async () => {
     (await site.operator<ResumeFacts>('ResumeAccount', { AccountId })).Overdue.join(),
     /expire-key-material/,
   );
-  await until(async () =>
-    (await eventsIn('new')).includes('DeleteExpiredKeyMaterial'),
-  );
+  await until(async () => (await eventsIn('new')).includes('DeleteExpiredKeyMaterial'));
 });
