@@ -11,6 +11,7 @@ import { folderRepository, initRepository } from '../../../src/server/backup/rep
 import { listPoints } from '../../../src/server/backup/repository/repository.ts';
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
+import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { processesOf } from '../../support/processes.ts';
 import { oaep } from '../../support/wrapping.ts';
@@ -24,15 +25,15 @@ after(() => site[Symbol.asyncDispose]());
 /** Returns the text of the events in a repository's points, where they are compressed. */
 async function eventsIn(name: string): Promise<string> {
   const repository = folderRepository(path(name));
-  const bodies: Uint8Array[] = [];
+  const found: EncodedEvent[] = [];
   for (const point of await listPoints(repository, 0)) {
     const entriesOf = entryReader();
     for await (const [head, body] of readRecords(repository, await openPoint(repository, point))) {
-      bodies.push(...unnumberedIn(head, body).map((event) => event.body));
-      for await (const { events } of entriesOf(head, body)) bodies.push(...events.map((event) => event.body));
+      found.push(...unnumberedIn(head, body));
+      for await (const { events } of entriesOf(head, body)) found.push(...events);
     }
   }
-  return Buffer.concat(bodies).toString('latin1');
+  return Buffer.concat(found.flatMap(({ envelope, body }) => [envelope, body])).toString('latin1');
 }
 
 test('content that is deleted right after a cut is still copied', async () => {
