@@ -1,6 +1,7 @@
 /** The row with a copy of the local certificate authority. operator/tls/stored-authority.ts writes it. */
 
-import { hash, X509Certificate } from 'node:crypto';
+import { hash } from 'node:crypto';
+import { spkiOfPem } from '../../../base/crypto/public-key.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
 
@@ -21,6 +22,5 @@ export const AUTHORITY_ROW = 'tls-authority';
 export async function getAuthorityKeyHash(rows: Rows): Promise<string | undefined> {
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored === undefined) return undefined;
-  const { publicKey } = new X509Certificate(stored.value.certificate);
-  return hash('sha256', publicKey.export({ format: 'der', type: 'spki' }), 'hex');
+  return hash('sha256', spkiOfPem(Buffer.from(stored.value.certificate)), 'hex');
 }
