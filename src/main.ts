@@ -67,11 +67,16 @@ const commands = new Map<string, Register>([
           const { serve } = await import('./server/supervisor/serve.ts');
           const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
-          if (settings.data !== IN_MEMORY) return serve(settings, () => serverSettingsFor(given), file);
+          const openKeys =
+            settings.keyHost === null
+              ? (await import('./server/supervisor/local-keys.ts')).openLocalKeys
+              : (await import('./server/key-host/client.ts')).openKeyHost;
+          if (settings.data !== IN_MEMORY)
+            return serve(settings, () => serverSettingsFor(given), file, openKeys);
           const { inTemporaryFolder } = await import('./server/supervisor/temporary-data.ts');
           return inTemporaryFolder((data) => {
             const read = () => serverSettingsFor({ ...given, data });
-            return serve(read(), read, file);
+            return serve(read(), read, file, openKeys);
           });
         },
       });
@@ -102,6 +107,17 @@ const commands = new Map<string, Register>([
         flags,
         start: async (given) =>
           (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
+      }),
+  ],
+  [
+    'key host',
+    async (program) =>
+      (await import('./cli/key-host.ts')).registerKeyHost(program, {
+        flags,
+        async start(given) {
+          const { serveKeys } = await import('./server/key-host/serve.ts');
+          return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
+        },
       }),
   ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],

@@ -38,7 +38,9 @@ export async function callUnchecked<Output>(
   signal?: AbortSignal,
 ): Promise<Output> {
   const change = sealChangeOf(operation, input);
-  using _ = change && permitChange((await callUnchecked<SealState>(data, 'DescribeSeal', {})).Path, change);
+  const seal = change && (await callUnchecked<SealState>(data, 'DescribeSeal', {}));
+  // A key host obeys only a permit that was written there.
+  using _ = change && seal && seal.KeyHost === undefined ? permitChange(seal.Path, change) : undefined;
   const call = { method: 'POST', path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);

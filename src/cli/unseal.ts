@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { decryptWithIdentities } from '../base/crypto/age.ts';
 import { NOT_A_SHARE, SHARE_LINE } from '../base/crypto/share-line.ts';
 import { findUntrustedPart } from '../base/files/trusted-path.ts';
-import { missingShares, type SealState, waitingFor } from '../keys/seal/state.ts';
+import { missingShares, type SealState, SHARES_TO_KEY_HOST, waitingFor } from '../keys/seal/state.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
 import { readText } from './custodians/files.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
@@ -25,6 +25,7 @@ export function registerUnseal(program: Command): void {
     );
   addServerOptions(command).action(async ({ data, json, identity }) => {
     const before = await describeSeal(data);
+    if (before.KeyHost !== undefined) throw new Failure(SHARES_TO_KEY_HOST);
     await requireTrustedSocket(data);
     let state = before;
     for (const Share of identity === undefined

@@ -42,6 +42,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'console/',
     'front/',
     'supervisor/',
+    'key-host/',
     'drill/',
   ],
   'server/custody/': [
@@ -75,7 +76,7 @@ const closed = [
   {
     folder: 'keys/seal/file/',
     users: ['keys/seal/', 'keys/hsm-host/', 'keys/engine/main.ts', 'server/supervisor/'],
-    open: [],
+    open: ['keys/seal/file/error.ts'],
   },
 ] as const;
 

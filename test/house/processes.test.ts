@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path/posix';
 import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
 import { loadedFrom, parseFile, parseSource } from '../../tools/processes/imports.ts';
-import { processes, sensitiveCode, supervisor } from '../../tools/processes/processes.ts';
+import { keyHost, processes, sensitiveCode, supervisor } from '../../tools/processes/processes.ts';
 import { roundUp, withProcessTable } from '../../tools/processes/table.ts';
 import { importsOf, read, sourceFiles } from './source.ts';
 
@@ -23,12 +23,16 @@ for (const { name, entries, opens } of processes) {
   });
 }
 
-test('the supervisor, which has the root key, can load at most 13,000 lines', () => {
-  const lines = loadedFrom(supervisor.entries)
-    .files.values()
-    .reduce((sum, count) => sum + count, 0);
-  assert.ok(lines <= 13_000, `It can load ${lines} lines. Run the new code in another process.`);
-});
+for (const [{ name, entries }, limit] of [
+  [supervisor, 13_000],
+  [keyHost, 15_000],
+] as const)
+  test(`${name}, which has the root key, can load at most ${limit} lines`, () => {
+    const lines = loadedFrom(entries)
+      .files.values()
+      .reduce((sum, count) => sum + count, 0);
+    assert.ok(lines <= limit, `It can load ${lines} lines. Run the new code in another process.`);
+  });
 
 test('each kind of sensitive code is loaded by a process, so none was renamed', () => {
   assert.deepEqual(new Set(processes.flatMap(({ opens }) => opens)), new Set(Object.keys(sensitiveCode)));

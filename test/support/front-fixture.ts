@@ -20,6 +20,7 @@ const supervisor = listenToSupervisor({
   silent: (lane, silent) => note(`silent-${lane}`, String(silent)),
   hsmHost: () => undefined,
   volumeHost: () => undefined,
+  obstacle: () => undefined,
   reloaded: () => undefined,
   drain() {
     note('drain', '');

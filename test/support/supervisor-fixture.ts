@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
+import { LocalKeys } from '../../src/server/supervisor/local-keys.ts';
 import { startSupervisor } from '../../src/server/supervisor/supervisor.ts';
 import { programEnvironment } from './environment.ts';
 
@@ -15,7 +16,9 @@ const supervisor = startSupervisor({
     env: programEnvironment,
   },
   data: folder,
-  seal: new ServerSeal(join(folder, 'seal'), () => ({ data: folder, sealCommand: null, sealPkcs11: null })),
+  keys: new LocalKeys(
+    new ServerSeal(join(folder, 'seal'), () => ({ data: folder, sealCommand: null, sealPkcs11: null })),
+  ),
   drainMs: Number(drainMs),
   backoff: { firstMs: 20, capMs: 100, stableMs: 60_000 },
   liveness: { everyMs: 500, silentTurns: 2, busyTurns: 1_000 },

@@ -25,17 +25,42 @@ export interface Process {
   readonly opens: readonly (keyof typeof sensitiveCode)[];
 }
 
+const SERVE = [
+  'main.ts',
+  'cli/serve.ts',
+  'server/supervisor/serve.ts',
+  'server/supervisor/temporary-data.ts',
+];
+
 export const supervisor: Process = {
   name: 'supervisor (`lockholm serve`)',
-  entries: ['main.ts', 'cli/serve.ts', 'server/supervisor/serve.ts', 'server/supervisor/temporary-data.ts'],
+  entries: [...SERVE, 'server/supervisor/local-keys.ts'],
   secrets:
     'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
     'the settings, and the pre-shared keys of hosts.',
   opens: ['the seal'],
 };
 
+export const keyHost: Process = {
+  name: '`lockholm key host`',
+  entries: ['main.ts', 'cli/key-host.ts', 'server/key-host/serve.ts'],
+  secrets:
+    'The root key and what is derived from it, the keys of slots, the shares of custodians, and the pre-shared key of ' +
+    '[its servers](decisions/key-host.md). It starts their engines, and relays their calls without parsing them.',
+  opens: ['the seal'],
+};
+
 export const processes: readonly Process[] = [
   supervisor,
+  {
+    name: 'supervisor with a key host',
+    entries: [...SERVE, 'server/key-host/client.ts'],
+    secrets:
+      'The pre-shared keys of hosts, the settings, the host secrets of HSMs and the backup key. It relays the calls to the ' +
+      'engines, with their plaintext. It has no seal to open.',
+    opens: ['the seal'],
+  },
+  keyHost,
   {
     name: '`lockholm serve --check`',
     entries: ['main.ts', 'cli/serve.ts', 'server/supervisor/check.ts'],

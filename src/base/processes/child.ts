@@ -76,6 +76,11 @@ export class Child {
     });
   }
 
+  /** Cancels a restart that is waiting for its pause to end. */
+  cancelRestart(): void {
+    clearTimeout(this.#restart);
+  }
+
   kill(): void {
     this.#process?.kill('SIGKILL');
   }

@@ -5,6 +5,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { permitForServer, withPermitOption } from './permit-option.ts';
 import { showChanged } from './show.ts';
 
 export function registerAdd(seal: Command): void {
@@ -20,21 +21,24 @@ export function registerAdd(seal: Command): void {
       '--off-disk',
       'tell doctor that a copy of the machine’s disks cannot open the slot, as with a TPM',
     );
-  addServerOptions(withRequestOptions(command)).action(async (Kind, custodians, options) => {
-    const { data, json, threshold, offDisk } = options;
-    if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
-      throw new Failure('--threshold takes a number.', EXIT_USAGE);
-    if (Kind === 'quorum' && threshold === undefined)
-      throw new Failure('A quorum needs --threshold: how many of its custodians open it.', EXIT_USAGE);
-    const slot: NewSlot = {
-      Kind,
-      ...(offDisk && { OffDisk: true }),
-      ...(threshold !== undefined && { Threshold: Number(threshold) }),
-      ...(custodians.length > 0 && { Custodians: custodians.map(parseCustodian) }),
-    };
-    if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
-    (json ? printJson : showChanged)(await callOperator(data, 'AddSealSlot', slot));
-  });
+  addServerOptions(withPermitOption(withRequestOptions(command))).action(
+    async (Kind, custodians, options) => {
+      const { data, json, threshold, offDisk } = options;
+      if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
+        throw new Failure('--threshold takes a number.', EXIT_USAGE);
+      if (Kind === 'quorum' && threshold === undefined)
+        throw new Failure('A quorum needs --threshold: how many of its custodians open it.', EXIT_USAGE);
+      const slot: NewSlot = {
+        Kind,
+        ...(offDisk && { OffDisk: true }),
+        ...(threshold !== undefined && { Threshold: Number(threshold) }),
+        ...(custodians.length > 0 && { Custodians: custodians.map(parseCustodian) }),
+      };
+      if (options.permit) return permitForServer(data, { change: 'add', slot });
+      if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
+      (json ? printJson : showChanged)(await callOperator(data, 'AddSealSlot', slot));
+    },
+  );
 }
 
 /** The argument is not quoted in the error, because it may be a private key. */

@@ -3,6 +3,7 @@ import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { permitForServer, withPermitOption } from './permit-option.ts';
 import { showChanged } from './show.ts';
 
 export function registerRemove(seal: Command): void {
@@ -10,7 +11,8 @@ export function registerRemove(seal: Command): void {
     .command('remove')
     .description('remove a slot, if another one is proved to open')
     .argument('<slot>', 'its name in lockholm seal show');
-  addServerOptions(withRequestOptions(command)).action(async (Id, options) => {
+  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Id, options) => {
+    if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
     if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
     (options.json ? printJson : showChanged)(await callOperator(options.data, 'RemoveSealSlot', { Id }));
   });

@@ -6,6 +6,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { permitForServer, withPermitOption } from './permit-option.ts';
 import { waitForRenewal } from './renewal.ts';
 import { showChanged } from './show.ts';
 
@@ -29,8 +30,9 @@ export function registerRotate(seal: Command): void {
       'the seal and a backup may be in other hands: tell every account, and list what remains',
     )
     .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
-  addServerOptions(withRequestOptions(command)).action(async (options) => {
+  addServerOptions(withPermitOption(withRequestOptions(command))).action(async (options) => {
     const { data, json, yes } = options;
+    if (options.permit) return permitForServer(data, { change: 'rotate' });
     const input = options.stolen ? { Stolen: true } : {};
     if (await writeRequest(data, 'RotateSeal', input, options)) return;
     if (!yes)

@@ -23,7 +23,7 @@ function showSeal(state: SealState, ...more: readonly string[]): void {
   const { Path, Sealed, Generation, Rotated, Slots } = state;
   printFacts([
     ['seal', `${Path}, generation ${Generation}${Rotated === undefined ? '' : ` since ${Rotated}`}`],
-    ['state', Sealed ? waitingFor(state) : 'open'],
+    ['state', state.KeyHost?.Problem ?? (Sealed ? waitingFor(state) : 'open')],
     ['slots', ...Slots.map(slotText)],
     ['to do', ...more, ...sealAdvice(state)],
   ]);

@@ -13,16 +13,14 @@ import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import type { SealKeys } from '../seal/file/document.ts';
-import { hostSecretOf } from '../seal/file/host-secret.ts';
 import type { Device } from './devices.ts';
 import type { OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {
   readonly data: string;
-  /** Throws if the seal cannot be opened now. */
-  sealKeys(): SealKeys;
+  /** Returns the family's secret, which is then erased. If that fails, the host asks again later. */
+  hostSecret(family: string): Buffer | Promise<Buffer>;
   readonly machine?: OwnMachine;
   /** The only devices whose modules the host loads. */
   readonly devices?: readonly Device[] | undefined;
@@ -140,7 +138,7 @@ export class HostProcess {
     if (pair === undefined) return;
     const [given, kept] = pair;
     try {
-      const secret = hostSecretOf(this.#options.sealKeys(), family);
+      const secret = await this.#options.hostSecret(family);
       // The whole secret is in the socket's buffer before the other end is passed on.
       kept.end(secret);
       await once(kept, 'finish');

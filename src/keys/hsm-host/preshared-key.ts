@@ -1,20 +1,21 @@
 /**
- * The pre-shared key of a server and a host of HSMs or volumes on another machine. Both authenticate with it
- * in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It
- * opens no HSM (docs/internals/formats/hsm-host.md).
+ * The pre-shared key of a server and a host of HSMs, volumes or keys on another machine. Both authenticate
+ * with it in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they
+ * send. That of a host of HSMs opens no HSM (docs/internals/formats/hsm-host.md).
  */
 
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
 import { deriveBlocks } from '../../base/crypto/kdf.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 
 /**
- * These values tell the two kinds of host apart, so that neither a key file nor an address fits the other.
+ * These values tell the kinds of host apart, so that neither a key file nor an address fits another.
  */
 export interface HostKind {
   /** The command that runs it, with a hyphen between its words. */
@@ -33,6 +34,8 @@ export const HSM_HOST: HostKind = {
   version: 6,
   earlierVersions: [5, 4, 3],
 };
+
+export const KEY_HOST: HostKind = { command: 'key-host', noun: 'key', version: 1, earlierVersions: [] };
 
 /** Returns the ALPN name of a version of the messages. */
 const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
@@ -83,11 +86,15 @@ export const tlsOptionsFor = (kind: HostKind) =>
 
 const HANDSHAKE_MS = 10_000;
 
-/** Resolves with a paused socket once the host has authenticated with the pre-shared key. */
+/**
+ * Resolves with a paused socket once the host has authenticated with the pre-shared key. The socket is
+ * destroyed when `signal` aborts.
+ */
 export function connectToHost(
   { host, port }: HsmAddress,
   credentials: PSKCallbackNegotation,
   kind = HSM_HOST,
+  signal?: AbortSignal,
 ): Promise<TLSSocket> {
   const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>();
   const socket = connect({
@@ -98,6 +105,7 @@ export function connectToHost(
     // The host has no certificate: the pre-shared key authenticates it.
     checkServerIdentity: () => undefined,
   });
+  if (signal !== undefined) addAbortSignal(signal, socket);
   const timeout = setTimeout(() => socket.destroy(new Error('no answer')), HANDSHAKE_MS);
   socket.on('error', (error) => reject(explained(error, kind)));
   socket.once('close', () => {

@@ -1,25 +1,12 @@
 /** The TLS listener of a host of HSMs or volumes that runs on its own machine. */
-import { constants } from 'node:crypto';
-import type { AddressInfo, Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
-import {
-  type HostKind,
-  HSM_HOST,
-  isServerIdentity,
-  keepAlive,
-  parsePeerIdentity,
-  peerKey,
-  tlsOptionsFor,
-} from './preshared-key.ts';
+import { type HostKind, HSM_HOST, isServerIdentity, parsePeerIdentity, peerKey } from './preshared-key.ts';
+import { PskListener } from './psk-listener.ts';
 import { splice } from './splice.ts';
-
-const HANDSHAKE_MS = 5_000;
-/** Connections that have not authenticated yet. When there are more, the oldest is closed. */
-const MAX_UNAUTHENTICATED = 64;
-const REPORT_MS = 60_000;
 
 export interface ServerListenerOptions {
   /** Default: a host of HSMs. */
@@ -41,10 +28,7 @@ export interface ServerListenerOptions {
  */
 export class ServerListener {
   readonly #options: ServerListenerOptions;
-  readonly #listener: Server;
-  readonly #open = new Set<Socket>();
-  readonly #unauthenticated = new Set<Socket>();
-  #refused = 0;
+  readonly #listener: PskListener;
   /** The nodes that wait for a socket of the host. */
   readonly #waiting = new Set<TLSSocket>();
   /** The identity of the first server. Others are refused, because two servers must not run the same HSMs. */
@@ -58,40 +42,21 @@ export class ServerListener {
   constructor(options: ServerListenerOptions) {
     this.#options = options;
     this.#owner = options.owner;
-    const identities = new WeakMap<TLSSocket, string>();
-    const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
-      const key = this.#keyOf(identity);
-      if (key !== null) identities.set(client, identity);
-      return key;
-    };
-    this.#listener = createServer(
-      // A resumed session has no identity, so none is resumed.
-      {
-        ...tlsOptionsFor(options.kind ?? HSM_HOST),
-        secureOptions: constants.SSL_OP_NO_TICKET,
-        handshakeTimeout: HANDSHAKE_MS,
-        pskCallback,
-      },
-      (client: TLSSocket) => this.#accept(client, identities.get(client) ?? ''),
-    );
-    this.#listener.on('connection', (socket: Socket) => this.#limit(socket));
-    this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
-      this.#reportRefusal(error.code ?? error.message, client.remoteAddress);
-      client.destroy();
+    this.#listener = new PskListener({
+      kind: options.kind ?? HSM_HOST,
+      keyOf: (identity) => this.#keyOf(identity),
+      accept: (client, identity) => this.#accept(client, identity),
+      log: options.log,
     });
   }
 
   /** Resolves with the port. */
   listen(address: HsmAddress): Promise<number> {
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    this.#listener.once('error', reject);
-    this.#listener.listen(address, () => resolve((this.#listener.address() as AddressInfo).port));
-    return promise;
+    return this.#listener.listen(address);
   }
 
   close(): void {
     this.#listener.close();
-    for (const socket of this.#open) socket.destroy();
   }
 
   /** Pipes the connection of a waiting node to and from the host's socket. */
@@ -117,22 +82,7 @@ export class ServerListener {
     return isServerIdentity(identity) && (this.#owner ?? identity) === identity;
   }
 
-  #limit(socket: Socket): void {
-    this.#open.add(socket);
-    this.#unauthenticated.add(socket);
-    socket.once('close', () => {
-      this.#open.delete(socket);
-      this.#unauthenticated.delete(socket);
-    });
-    const [oldest] = this.#unauthenticated;
-    if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.destroy();
-  }
-
   #accept(client: TLSSocket, identity: string): void {
-    for (const socket of this.#unauthenticated)
-      if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
-        this.#unauthenticated.delete(socket);
-    keepAlive(client);
     const peer = parsePeerIdentity(identity);
     const { lastCommit } = this.#options;
     if (peer !== undefined) void this.#acceptPeer(client, identity, peer);
@@ -164,19 +114,5 @@ export class ServerListener {
     const pair = await this.#options.connectPeer?.(hsmId, from);
     if (pair === undefined) peer.destroy();
     else splice(peer, pair);
-  }
-
-  /**
-   * Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the
-   * disk.
-   */
-  #reportRefusal(reason: string, from = ''): void {
-    this.#refused += 1;
-    if (this.#refused > 1) return;
-    this.#options.log('stranger-refused', { from, reason });
-    setTimeout(() => {
-      if (this.#refused > 1) this.#options.log('strangers-refused', { more: this.#refused - 1 });
-      this.#refused = 0;
-    }, REPORT_MS).unref();
   }
 }

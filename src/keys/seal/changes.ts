@@ -35,11 +35,22 @@ export function changeSeal(open: OpenSeal, asked: SealChange, settings: SealSett
   return asked.change === 'remove' ? removeSlot(open, asked.id, settings) : rotate(open, settings);
 }
 
-/** Returns the seal of a new data folder whose only slot is a program's. */
-export async function firstSeal(kind: ProgramSlot['kind'], settings: SealSettings): Promise<OpenSeal> {
+/** The kind of machine that has the seal. */
+export type SealPlace = 'server' | 'key-host';
+
+/** Returns a new seal with one slot. */
+export async function firstSeal(
+  kind: 'file' | ProgramSlot['kind'],
+  settings: SealSettings,
+  place: SealPlace = 'server',
+): Promise<OpenSeal> {
   const keys = newSealKeys();
-  const slot = await newProgramSlot({ kind, isOffDisk: false }, keys, settings);
-  return closed({ generation: 1, slots: [slot], removed: [] }, keys);
+  const slot =
+    kind === 'file'
+      ? newFileSlot(keys.root)
+      : await newProgramSlot({ kind, isOffDisk: false }, keys, settings);
+  const header = { generation: 1, slots: [slot], removed: [] };
+  return closed(place === 'key-host' ? { ...header, keyHostSince: 1 } : header, keys);
 }
 
 /** Opens a seal by the program of a slot. Rejects with SealError. */

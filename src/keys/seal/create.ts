@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { firstSeal } from './changes.ts';
+import { firstSeal, type SealPlace } from './changes.ts';
 import { encodeDocument } from './file/document.ts';
 import { checkSealFolder, createSealFile } from './file/file.ts';
 import type { SealFileSettings } from './program.ts';
@@ -9,11 +9,12 @@ import type { SealFileSettings } from './program.ts';
  * Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in
  * clear.
  */
-export async function createSeal(settings: SealFileSettings): Promise<void> {
+export async function createSeal(settings: SealFileSettings, place: SealPlace = 'server'): Promise<void> {
   const { seal: path, sealCommand, sealPkcs11 } = settings;
   requireSealFolder(path);
-  if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
-  const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
+  const kind = sealPkcs11 !== null ? 'pkcs11' : sealCommand !== null ? 'command' : 'file';
+  if (kind === 'file' && place === 'server') return createSealFile(path);
+  const { seal } = await firstSeal(kind, settings, place);
   createSealFile(path, encodeDocument(seal));
 }
 

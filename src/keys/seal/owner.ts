@@ -10,13 +10,16 @@ import { dirname } from 'node:path';
 import { storePath } from '../../base/files/data-files.ts';
 import { SealError } from './file/error.ts';
 
-/** The note has a line with the path of each data folder that has used the seal. */
+/**
+ * The note has a line with the path of each data folder that has used the seal. On a key host, each begins
+ * with the name of its machine.
+ */
 export const usersNotePath = (seal: string): string => `${seal}.used-by`;
 
 const hasData = (folder: string): boolean => existsSync(storePath(folder));
 
 /** A seal in a data folder is used by that folder, and has no note. */
-function listUsers(seal: string): readonly string[] {
+export function listUsers(seal: string): readonly string[] {
   if (hasData(dirname(seal))) return [dirname(seal)];
   const note = usersNotePath(seal);
   return existsSync(note) ? readFileSync(note, 'utf8').split('\n').filter(Boolean) : [];

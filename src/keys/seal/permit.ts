@@ -5,16 +5,19 @@
  * So a change also needs a permit: a file beside the seal that states the exact change. The command writes it
  * with its user's rights before it calls the front, and the confined front cannot write to that folder. The
  * supervisor deletes the permit when it applies the change, and the command deletes one that was not used.
+ *
+ * A key host distrusts the whole machine of its server. There, the command with `--permit` writes the file.
  */
 import { randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import type { SealPlace } from './changes.ts';
 import { SealError } from './file/error.ts';
 import type { SealChange } from './state.ts';
 
 /** A command that is killed leaves its permit behind. The programs of slots take a few minutes at most. */
-const VALID_MS = 10 * 60_000;
+export const PERMIT_MS = 10 * 60_000;
 
 /** Files whose names begin like the seal's would be taken for copies of it. */
 const prefixOf = (seal: string): string => `.${basename(seal)}.permit-`;
@@ -22,12 +25,12 @@ const prefixOf = (seal: string): string => `.${basename(seal)}.permit-`;
 /** Permits one change of the seal at this path. Returns the path of the permit. */
 export function writePermit(seal: string, change: SealChange, now = Date.now()): string {
   const path = join(dirname(seal), prefixOf(seal) + randomUUID());
-  writeFileSync(path, JSON.stringify({ change, expires: now + VALID_MS }), { flag: 'wx', mode: 0o644 });
+  writeFileSync(path, JSON.stringify({ change, expires: now + PERMIT_MS }), { flag: 'wx', mode: 0o644 });
   return path;
 }
 
 /** Returns the path of a permit for exactly this change. Throws SealError if there is none. */
-export function requirePermit(seal: string, change: SealChange): string {
+export function requirePermit(seal: string, change: SealChange, place: SealPlace = 'server'): string {
   const folder = dirname(seal);
   const permit = readdirSync(folder)
     .filter((name) => name.startsWith(prefixOf(seal)))
@@ -36,7 +39,9 @@ export function requirePermit(seal: string, change: SealChange): string {
   if (permit !== undefined) return permit;
   throw new SealError(
     'refused',
-    `No command has permitted this change in ${folder}. Run lockholm of this version on the server, as root or as the server's user.`,
+    place === 'server'
+      ? `No command has permitted this change in ${folder}. Run lockholm of this version on the server, as root or as the server's user.`
+      : 'No command has permitted this change on the key host. Run the same `lockholm seal` command there with --permit, then repeat this one.',
   );
 }
 

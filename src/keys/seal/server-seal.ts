@@ -8,14 +8,24 @@
  * of its own, for older backups.
  */
 
+import { hash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
-import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram } from './changes.ts';
+import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram, type SealPlace } from './changes.ts';
+import { requireFamilies } from './families.ts';
 import { backupKeyOf } from './file/backup-key.ts';
-import { encodeDocument, hasRootKey, type SealDocument, type SealKeys, type Slot } from './file/document.ts';
+import {
+  encodeDocument,
+  hasRootKey,
+  type SealDocument,
+  type SealHeader,
+  type SealKeys,
+  type Slot,
+} from './file/document.ts';
 import { SealError } from './file/error.ts';
 import {
   type LoadedSeal,
@@ -27,18 +37,10 @@ import {
 } from './file/file.ts';
 import { dropFormerRoot } from './file/host-secret.ts';
 import { ShareCollector } from './file/quorum.ts';
-import { requireSoleUser } from './owner.ts';
+import { recordSealUser, requireSoleUser, usersNotePath } from './owner.ts';
 import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
-import {
-  type BackupKey,
-  MAX_FAMILIES,
-  type SealChange,
-  type SealReply,
-  type SealRequest,
-  type SealState,
-  type SlotState,
-} from './state.ts';
+import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from './state.ts';
 
 export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
 
@@ -63,14 +65,16 @@ export class ServerSeal {
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
   #prepared: { readonly change: SealChange; readonly next: OpenSeal } | undefined;
-  readonly #nextPath: string | undefined;
+  readonly #place: SealPlace;
+  #nextPath: string | undefined;
   #next: SealState['Next'];
 
   /**
    * Reads the seal, and opens it if it has a file slot. Throws SealError.
    * With `nextPath`, changes are written there, and take effect only at a start that is given that file.
    */
-  constructor(path: string, settings: () => SealSettings, nextPath?: string) {
+  constructor(path: string, settings: () => SealSettings, nextPath?: string, place: SealPlace = 'server') {
+    this.#place = place;
     this.#nextPath = nextPath;
     this.#path = path;
     this.#settings = settings;
@@ -86,6 +90,22 @@ export class ServerSeal {
 
   get isRotating(): boolean {
     return this.#isRotating;
+  }
+
+  /** Identifies the root key, and whether there is a former one. It is not secret, and empty while sealed. */
+  get keysId(): string {
+    return this.#backupKey === undefined ? '' : hash('sha256', `${this.#isRotating} ${this.#backupKey.key}`);
+  }
+
+  /** Sets `nextPath` of the constructor, for a key host, which learns only later that it serves nodes. */
+  writeChangesTo(nextPath: string): void {
+    if (this.#nextPath === undefined) this.#prepared = undefined;
+    this.#nextPath = nextPath;
+  }
+
+  /** Records that the data folder of the settings uses the seal. Never throws. */
+  recordUser(): void {
+    recordSealUser(this.#path, this.#data);
   }
 
   /** Throws SealError if the keys are in a file that is gone. */
@@ -134,7 +154,7 @@ export class ServerSeal {
         return this.#prepare(change);
       }
       case 'apply':
-        return this.#apply();
+        return this.#apply(request.expected);
       case 'finish-rotation':
         return this.#finishRotation(request.families);
       default:
@@ -143,13 +163,18 @@ export class ServerSeal {
   }
 
   describe(): SealState {
-    const { generation, rotated, slots, removed } = this.#loaded.seal;
+    const { generation, rotated, keyHostSince, slots, removed } = this.#header();
     // If the seal was moved out of the data folder, earlier ones may have stayed there.
     const places = new Set([join(this.#data, 'seal'), this.#path]);
     const Retired = Array.from({ length: generation - 1 }, (_, i) =>
       [...places].flatMap((path) => describeFile(retiredPath(path, i + 1), i + 1)),
     ).flat();
-    const known = [this.#path, this.#next?.Path, ...Retired.map(({ Path }) => Path)];
+    const known = [
+      this.#path,
+      usersNotePath(this.#path),
+      this.#next?.Path,
+      ...Retired.map(({ Path }) => Path),
+    ];
     const Copies = sealFilesIn(this.#data)
       .filter((path) => !known.includes(path))
       .flatMap((path) => describeFile(path, generation));
@@ -165,7 +190,14 @@ export class ServerSeal {
       ...(Copies.length > 0 && { Copies }),
       ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
+      ...(keyHostSince !== undefined && { KeyHostSince: keyHostSince }),
     };
+  }
+
+  /** A server that opens the seal of a key host has its root key, which voids `keyHostSince`. */
+  #header(): SealHeader {
+    const { keyHostSince: _, ...unmarked } = this.#loaded.seal;
+    return this.#place === 'key-host' ? this.#loaded.seal : unmarked;
   }
 
   #describeSlot(slot: Slot): SlotState {
@@ -210,7 +242,7 @@ export class ServerSeal {
     if (!this.isOpen) return this.#opened(keys, slot.id, custodians);
     if (slot.isProved) return;
     const slots = seal.slots.map((each) => (each === slot ? { ...slot, isProved: true } : each));
-    this.#write(closed({ ...seal, slots }, keys));
+    this.#write(closed({ ...this.#header(), slots }, keys));
   }
 
   async #prepare(change: SealChange): Promise<void> {
@@ -218,8 +250,8 @@ export class ServerSeal {
     if (this.#isRotating)
       throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
-    requirePermit(this.#path, change);
-    const { seal } = this.#loaded;
+    requirePermit(this.#path, change, this.#place);
+    const seal = this.#header();
     if (change.change === 'rotate' && this.#nextPath === undefined) {
       requireSoleUser(this.#path, this.#data);
       this.#requireRetirable();
@@ -228,14 +260,19 @@ export class ServerSeal {
     const slots = seal.slots.map((slot) =>
       slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,
     );
-    const next = await changeSeal(closed({ ...seal, slots }, this.keys()), change, this.#settings());
+    const isNewOnKeyHost = change.change === 'rotate' && this.#place === 'key-host';
+    const mark = isNewOnKeyHost && { keyHostSince: seal.keyHostSince ?? seal.generation + 1 };
+    const next = await changeSeal(closed({ ...seal, ...mark, slots }, this.keys()), change, this.#settings());
     this.#prepared = { change, next };
   }
 
-  #apply(): void {
-    const { change, next } = assertDefined(this.#prepared, 'prepared seal');
+  #apply(expected: SealChange | undefined): void {
+    const prepared = this.#prepared;
+    if (prepared === undefined || !isDeepStrictEqual(prepared.change, expected ?? prepared.change))
+      throw new SealError('refused', 'This change is not prepared, so nothing has changed. Try again.');
+    const { change, next } = prepared;
     this.#prepared = undefined;
-    unlinkSync(requirePermit(this.#path, change));
+    unlinkSync(requirePermit(this.#path, change, this.#place));
     const { generation, slots: before } = this.#loaded.seal;
     if (next.seal.generation > generation && this.#nextPath === undefined) {
       this.#requireUnchanged();
@@ -249,10 +286,9 @@ export class ServerSeal {
 
   #finishRotation(families: readonly string[]): void {
     if (!this.#isRotating) throw new SealError('refused', 'The seal is not being rotated.');
-    if (!Array.isArray(families) || families.length > MAX_FAMILIES || !families.every(isFamily))
-      throw new SealError('refused', `A rotation keeps the secrets of at most ${MAX_FAMILIES} cluster ids.`);
+    requireFamilies(families);
     const keys = dropFormerRoot(this.keys(), families);
-    this.#write(closed({ ...this.#loaded.seal, rotated: Date.now() }, keys));
+    this.#write(closed({ ...this.#header(), rotated: Date.now() }, keys));
     if (this.#nextPath === undefined) return;
     // The operator's file still has the former root key, so each start with it ends here.
     this.#adopt(keys);
@@ -295,8 +331,6 @@ export class ServerSeal {
     if (this.#nextPath === undefined) requireReplaceable(this.#path);
   }
 }
-
-const isFamily = (name: unknown): boolean => typeof name === 'string' && /^[a-z0-9-]{1,32}$/.test(name);
 
 const describeFormer = ({ id, kind, generation, isOffDisk }: SealDocument['removed'][number]) => ({
   Id: id,

@@ -44,8 +44,15 @@ export const sealShape = structure(
     /** On a node, the changed seal that the operator has yet to install. */
     Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
+    /**
+     * Set on a server whose seal is on a key host. All paths then have the form `HOST:/path`. With `Problem`,
+     * the key host is unavailable, and the rest is the last known state.
+     */
+    KeyHost: structure({ Address: text, Problem: text }, ['Problem']),
+    /** On a key host, the first generation whose root key was created on one. A moved seal has none yet. */
+    KeyHostSince: count,
   },
-  ['Rotated', 'Copies', 'Next', 'OpenedBy'],
+  ['Rotated', 'Copies', 'Next', 'OpenedBy', 'KeyHost', 'KeyHostSince'],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];
@@ -69,7 +76,8 @@ export type SealChange =
  * - `check`: runs the program of each slot, and records its problem.
  * - `prepare`: builds the changed seal and proves that it opens, but writes nothing. It needs a permit.
  * - `apply`: spends the permit, and writes the prepared seal. After a rotation, the supervisor restarts the
- *   front and the engines. A node only writes `Next`, and keeps running with its seal.
+ *   front and the engines. A node only writes `Next`, and keeps running with its seal. If several callers
+ *   share the seal, `expected` is the change that this one has prepared.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
 export type SealRequest =
@@ -78,7 +86,7 @@ export type SealRequest =
   | { readonly call: 'backup-key' }
   | { readonly call: 'share'; readonly share: string }
   | ({ readonly call: 'prepare' } & SealChange)
-  | { readonly call: 'apply' }
+  | { readonly call: 'apply'; readonly expected?: SealChange }
   | { readonly call: 'finish-rotation'; readonly families: readonly string[] };
 
 /** The most HSM families that a rotation keeps. Each adds about 100 bytes to the seal. */
@@ -114,14 +122,21 @@ export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): st
   return `${Threshold - (Custodians.length - missing.length)} more of ${missing.join(', ')}`;
 }
 
-/** Says what a sealed server waits for. */
-export function waitingFor({ Slots }: SealState): string {
+/** Health checks show this to any client, so it names no slot and no custodian. */
+export const SEALED_SUMMARY =
+  'The server is sealed, and waits for its custodians or for the program of a slot.';
+
+export const SHARES_TO_KEY_HOST =
+  'The seal is on a key host, and this machine must not see a share. Run `lockholm seal unseal` there.';
+
+/** Says what a sealed server or key host waits for. */
+export function waitingFor({ Slots, KeyHost }: SealState): string {
   const ways = Slots.map((slot) =>
     slot.Kind === 'quorum'
-      ? `${missingShares(slot)} to run \`lockholm seal unseal\``
+      ? `${missingShares(slot)} to run \`lockholm seal unseal\`${KeyHost ? ' there' : ''}`
       : `the slot ${slot.Id} (${slot.Problem ?? 'its program has not finished'})`,
   );
-  return `The server is sealed. It waits for ${ways.join(', or for ')}.`;
+  return `The ${KeyHost ? `key host ${KeyHost.Address}` : 'server'} is sealed. It waits for ${ways.join(', or for ')}.`;
 }
 
 /** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */

@@ -22,6 +22,7 @@ import { backupBucket } from '../settings/backup.ts';
 import { loadSettings, type Settings } from '../settings/settings.ts';
 import { DRILL_ARGUMENT } from '../startup/ipc.ts';
 import { createScratch } from '../supervisor/drill-scratch.ts';
+import { LocalKeys } from '../supervisor/local-keys.ts';
 import { frontProgram } from '../supervisor/serve.ts';
 import { startSupervisor } from '../supervisor/supervisor.ts';
 import type { DrillOptions, DrillResult } from './contract.ts';
@@ -151,7 +152,7 @@ async function readCopy({ settings, seal, signal, progress }: Drill, data: strin
   const supervisor = startSupervisor({
     front: { ...frontProgram(own), argv: [DRILL_ARGUMENT] },
     data,
-    seal,
+    keys: new LocalKeys(seal),
     isSealShared: true,
     onDrill(counts, isComplete) {
       progress('decrypted', counts.bytes);

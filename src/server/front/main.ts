@@ -57,6 +57,7 @@ let front: Front | undefined;
 const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
   silent: (lane, silent) => pairs.watch.silent(lane, silent),
+  obstacle: (summary) => pairs.watch.keyHost(summary),
   hsmHost: (socket) => hsmHost.local?.attach(socket),
   volumeHost: (socket) => volumeHost.attach(socket),
   reloaded: async (reloaded) => {

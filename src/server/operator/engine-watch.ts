@@ -17,6 +17,7 @@ export class EngineWatch {
   readonly #restarts = new Map<Lane, number>();
   readonly #down = new Set<Lane>();
   readonly #silent = new Set<Lane>();
+  #keyHostProblem: string | undefined;
 
   /** Records an engine's restart count. Call it for each new socket pair, before opening it. */
   started(lane: Lane, restarts: number): void {
@@ -41,8 +42,21 @@ export class EngineWatch {
     this.#down.add(lane);
   }
 
-  /** Why calls may be delayed, for the health check. Undefined if all engines respond. */
+  /** Sets why the key host is unavailable, or undefined if it is available. */
+  keyHost(problem: string | undefined): void {
+    this.#keyHostProblem = problem;
+  }
+
+  get keyHostProblem(): string | undefined {
+    return this.#keyHostProblem;
+  }
+
+  /**
+   * Why calls may be delayed, for the health check. Undefined if all engines respond, or if `keyHostProblem`
+   * is the cause.
+   */
   get unready(): string | undefined {
+    if (this.#keyHostProblem !== undefined) return undefined;
     if (this.#down.size > 0) return 'an engine is being started again';
     return this.#silent.size > 0 ? 'an engine does not answer' : undefined;
   }

@@ -24,7 +24,7 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly pipeline: Pick<Pipeline, 'unready'>;
   readonly budget: Pick<JournalBudget, 'problem'>;
   readonly failures: Pick<FailedAuthentication, 'problem'>;
-  readonly watch: Pick<EngineWatch, 'unready'>;
+  readonly watch: Pick<EngineWatch, 'unready' | 'keyHostProblem'>;
   readonly jobs: Pick<LeaderJobs, 'status'>;
   readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
   /** Returns the last measurement of each disk that the server or one of its hosts writes to. */
@@ -112,6 +112,15 @@ export const serverProblems = {
         'Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, ' +
         'and nothing that it acknowledged is lost.',
       detect: ({ disks }) => disks.problem,
+    },
+    KeyHostUnavailable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'The key host is unreachable or sealed, so keys cannot be used.',
+      advice:
+        '`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key ' +
+        'host is back. If it is sealed, its custodians run `lockholm seal unseal` there.',
+      detect: ({ watch }) => watch.keyHostProblem,
     },
     EngineUnavailable: {
       level: 'unready',

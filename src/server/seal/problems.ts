@@ -1,7 +1,7 @@
 /** The problems of the seal. */
 
 import type { Clock } from '../../base/clock.ts';
-import type { CallSeal, SealState } from '../../keys/seal/state.ts';
+import { type CallSeal, SEALED_SUMMARY, type SealState } from '../../keys/seal/state.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
@@ -22,7 +22,7 @@ export const sealProblems = {
     Sealed: {
       level: 'unready',
       minutes: 2,
-      summary: 'The server is sealed, and waits for its custodians or for the program of a slot.',
+      summary: SEALED_SUMMARY,
       advice:
         '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm seal unseal`.',
       // A sealed server has no front, so the supervisor reports this (server/supervisor/sealed.ts).

@@ -44,6 +44,7 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
 
   // The supervisor reads these files.
   devices: 'none',
+  keyHostKey: 'none',
   seal: 'none',
   sealCommand: 'none',
   sealPkcs11: 'none',
@@ -58,6 +59,7 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   facts: 'none',
   hsmAllowList: 'none',
   hsmNetwork: 'none',
+  keyHostAllow: 'none',
   objects: 'none',
   objectsEndpoint: 'none',
   objectsRegion: 'none',

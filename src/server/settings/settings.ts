@@ -7,6 +7,7 @@ import { isLoopback } from '../../base/net/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
 import { consoleProblems, widestHost } from './console.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
+import { keyHostProblems } from './key-host.ts';
 import { objectProblems } from './objects.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
 import {
@@ -77,7 +78,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
   problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
-  problems.push(...volumeProblems(settings));
+  problems.push(...volumeProblems(settings), ...keyHostProblems(settings));
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }

@@ -8,6 +8,7 @@ import { backupRows } from './backup.ts';
 import { consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
 import { hsmHostRows } from './hsm-hosts.ts';
+import { keyHostRows } from './key-host.ts';
 import { objectRows } from './objects.ts';
 import {
   devices,
@@ -154,6 +155,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
   }),
   ...sealRows,
+  ...keyHostRows,
   row('sandbox', {
     takes: '<on|off>',
     description: 'off: let the processes that serve clients read the seal: docs/operate/sandbox.md',

@@ -70,6 +70,12 @@ export interface Settings extends ServiceSettings {
   readonly sealPkcs11: string | null;
   /** Absolute path of the folder with the seal's copy. The server never opens it. */
   readonly recoveryFolder: string | null;
+  /** The address of `lockholm key host`; null if the seal and the engines are on this machine. */
+  readonly keyHost: ListenAddress | null;
+  /** Absolute path of the pre-shared key, on a key host and on its servers. */
+  readonly keyHostKey: string;
+  /** The addresses and networks from which a key host accepts servers. */
+  readonly keyHostAllow: readonly string[];
   /** Whether the kernel confines the front and the volume host, where it can. */
   readonly sandbox: 'on' | 'off';
   readonly logLevel: Level;

@@ -60,6 +60,8 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
   hsmHosts: 'none',
   hsmNetwork: 'none',
   init: 'none',
+  keyHostAllow: 'none',
+  keyHostKey: 'none',
   objects: 'none',
   objectsCa: 'none',
   objectsCredentials: 'none',

@@ -20,6 +20,7 @@ export const DRILL_ARGUMENT = 'drill';
  *   clients.
  * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
+ * - `obstacle`: why the key host is unavailable, for health checks. Without a summary, it is available.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
  * - `reloaded`: the result of reloading the settings.
  * - `seal`: the answer to the front's call with this id.
@@ -31,6 +32,7 @@ export type ToFront =
   | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
   | { readonly type: 'engine'; readonly lane: Lane; readonly restarts: number }
   | { readonly type: 'silent'; readonly lane: Lane; readonly silent: boolean }
+  | { readonly type: 'obstacle'; readonly summary: string | undefined }
   | { readonly type: 'hsm-host' }
   | { readonly type: 'volume-host' }
   | { readonly type: 'reloaded'; readonly reloaded: Reloaded }
@@ -73,6 +75,7 @@ export interface FrontChannel {
   /** The socket is paused. */
   engine(lane: Lane, socket: Socket, restarts: number): void;
   silent(lane: Lane, silent: boolean): void;
+  obstacle(summary: string | undefined): void;
   /** The socket is paused. */
   hsmHost(socket: Socket): void;
   volumeHost(socket: Socket): void;
@@ -97,6 +100,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
     else if (message.type === 'seal') channel.seal(message.id, message.answer);
     else if (message.type === 'silent') channel.silent(message.lane, message.silent);
+    else if (message.type === 'obstacle') channel.obstacle(message.summary);
     else if (socket === undefined) return;
     else if (message.type === 'hsm-host') channel.hsmHost(socket as Socket);
     else if (message.type === 'volume-host') channel.volumeHost(socket as Socket);

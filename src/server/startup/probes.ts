@@ -8,14 +8,10 @@ export type Reply = readonly [status: number, body: string | object];
 
 const TIMEOUT_MS = 10_000;
 
-export function httpServer(
-  answer: (request: IncomingMessage) => Reply | Promise<Reply>,
-  answered: () => void = () => undefined,
-): Server {
+export function httpServer(answer: (request: IncomingMessage) => Reply | Promise<Reply>): Server {
   const server = createServer({ requestTimeout: TIMEOUT_MS }, async (request, response) => {
     const [status, body] = await answer(request);
     const isText = typeof body === 'string';
-    response.once('close', answered);
     response.writeHead(status, { 'Content-Type': isText ? 'text/plain' : 'application/json' });
     response.end(isText ? body : JSON.stringify(body));
   });
@@ -28,14 +24,15 @@ export function httpServer(
  */
 export async function answerProbes(
   address: ListenAddress,
-  problem: 'Sealed' | 'Starting' | 'Held',
-  reason: string,
+  problem: 'Sealed' | 'KeyHostUnavailable' | 'Starting' | 'Held',
+  reason: string | (() => string),
 ): Promise<() => void> {
   const metrics = `# TYPE lockholm_problem gauge\nlockholm_problem{kind="${problem}"} 1\n`;
   const answer = ({ url = '' }: IncomingMessage): Reply => {
     const path = url.split('?')[0];
     if (path === '/livez') return [200, 'ok\n'];
-    if (path === '/readyz') return [503, { status: 'unready', reason }];
+    if (path === '/readyz')
+      return [503, { status: 'unready', reason: typeof reason === 'string' ? reason : reason() }];
     return path === '/metrics' ? [200, metrics] : [404, 'Served here: GET /metrics, /livez and /readyz.\n'];
   };
   using closing = new DisposableStack();

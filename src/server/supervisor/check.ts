@@ -19,6 +19,7 @@ import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from 
 export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
   const { data, store } = settings;
   const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
+  if (settings.keyHost !== null) files.push(settings.keyHostKey);
   const checks: readonly (() => unknown)[] = [
     () => checkEveryStart(settings),
     () => store === null && requireWholeFolder(data),

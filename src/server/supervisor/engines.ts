@@ -2,13 +2,12 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
-import { type BackoffOptions, defaultBackoff } from '../../base/processes/backoff.ts';
+import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child, type ChildPlan } from '../../base/processes/child.ts';
-import { killHung, type Liveness, type LivenessTimes } from '../../base/processes/liveness.ts';
+import { killHung, type Liveness } from '../../base/processes/liveness.ts';
 import { engineFlags, startSandboxed } from '../../base/processes/sandbox.ts';
 import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
-import type { Log } from '../../base/wire/process-log.ts';
 import {
   FATAL_EXIT,
   type FromEngine,
@@ -18,23 +17,13 @@ import {
 } from '../../keys/engine/protocol/ipc.ts';
 import type { SealKeys } from '../../keys/seal/file/document.ts';
 import { encodeRootKeys } from '../../keys/seal/file/root-keys.ts';
+import type { EngineOptions, RunningEngines } from './key-backend.ts';
 
-export interface EnginesOptions {
+export interface EnginesOptions extends EngineOptions {
   /** Opens the seal. If it throws, the server ends. */
   openSeal(): SealKeys;
   /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
   readonly isRotating?: boolean;
-  /**
-   * Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far.
-   */
-  onPair(lane: Lane, socket: Socket, restarts: number): void;
-  /** Called when an engine stops answering health checks, and when it resumes. */
-  onSilent?(lane: Lane, silent: boolean): void;
-  /** An engine cannot run, or its seal was refused. */
-  onFatal(message: string): void;
-  readonly log: Log;
-  readonly backoff?: BackoffOptions;
-  readonly liveness?: LivenessTimes;
 }
 
 interface EngineProcess {
@@ -56,7 +45,7 @@ const GRACE_MS = 1_000;
  * Supervises both engines. At startup the slow engine gets the seal. After that a running engine unseals the
  * other one, and the seal is reopened only if neither has the root key.
  */
-export class Engines {
+export class Engines implements RunningEngines {
   readonly #options: EnginesOptions;
   readonly #engines: Readonly<Record<Lane, EngineProcess>>;
   #peering = false;

@@ -15,7 +15,7 @@ export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 
  * plan may come from a file that the front can write.
  */
 export function frontPlan(settings: Settings, settingsFile?: string, more: readonly Need[] = []): LaunchPlan {
-  const { seal, data, recoveryFolder } = settings;
+  const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
   const needs = [...frontNeeds(settings), ...more];
   // In a container, the seal is a private copy of a secret that is mounted beside the other secrets.
   const besideFiles = needs.filter(({ access }) => access === 'file').map(({ path }) => dirname(path));
@@ -25,7 +25,8 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
   ];
   return {
     needs,
-    secrets: [...new Set([seal, ...copies])],
+    // With the pre-shared key, the front could fetch the host secrets of HSMs from the key host.
+    secrets: [...new Set([keyHost === null ? seal : keyHostKey, ...copies])],
     // Without a settings file, a reload reads one that appears in the working folder.
     trusted: [resolve(settingsFile ?? 'lockholm.yaml'), programFile('main'), process.execPath, ...profile()],
   };

@@ -10,7 +10,8 @@ import { CONSOLE_ADDRESS } from '../settings/console.ts';
 import type { ListenAddress, Settings } from '../settings/settings.ts';
 import { explainListenError, type ListenError, listenOn } from '../startup/endpoint.ts';
 import { listenOnce } from './preflight.ts';
-import { type Supervisor, type SupervisorOptions, startSupervisor } from './supervisor.ts';
+import { startSupervisor } from './supervisor.ts';
+import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 
 /** The settings in which a node differs from what the operator gave. */
 export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;

@@ -11,7 +11,7 @@ import { journalPath, nodePath, storePath } from '../../base/files/data-files.ts
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
-import { readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
+import { KEY_HOST, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
 import { requireSealFolder } from '../../keys/seal/create.ts';
 import { loadSeal } from '../../keys/seal/file/file.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
@@ -37,16 +37,29 @@ export async function checkEveryStart(
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);
-  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data)) {
+  if (isNewServer(settings)) {
     // A folder that cannot be entered, as after a restore by root, only seems to be empty.
     if (existsSync(settings.data) && !existsSync(`${settings.data}/.`))
       await checkFolderAccess(settings.data);
     requireUnusedSeal(settings.seal, settings.data);
   }
+  if (settings.keyHost !== null) await checkKeyHostFiles(settings);
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
   return { initFiles };
 }
+
+async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> {
+  if (existsSync(seal))
+    throw new Error(
+      `This server has a key host, but ${seal} is still here, where root can take it. Move it to the key host: docs/operate/key-host.md`,
+    );
+  (await readPresharedKey(keyHostKey, KEY_HOST)).fill(0);
+}
+
+/** Whether this start creates a database in the data folder. */
+export const isNewServer = ({ store, data }: Settings): boolean =>
+  store === null && !holdsData(data) && !isReplacing(data);
 
 /**
  * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open
@@ -101,8 +114,9 @@ export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Sett
     }
 }
 
-/** Throws unless the seal is valid, or a first start can create it. */
-export function checkSeal({ seal, data }: Settings): void {
+/** Throws unless the seal is valid, a first start can create it, or a key host has it. */
+export function checkSeal({ seal, data, keyHost }: Settings): void {
+  if (keyHost !== null) return;
   if (existsSync(seal) || holdsData(data)) loadSeal(seal);
   else if (dirname(seal) !== data) requireSealFolder(seal);
 }
@@ -111,12 +125,13 @@ export function checkSeal({ seal, data }: Settings): void {
  * Throws unless a node of several can start. It never creates a seal: the database may need another one, and
  * the only copy would be lost with the node.
  */
-function checkNodeStart({ data, seal }: Settings): void {
+function checkNodeStart({ data, seal, keyHost }: Settings): void {
   if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
     throw new DataFolderError(
       'foreign',
       `${data} has the data of another server, which --store would ignore: give the node an empty folder with --data`,
     );
+  if (keyHost !== null) return;
   if (!existsSync(seal))
     throw new Error(
       `The seal ${seal} does not exist. Give every node a copy of the same seal with --seal. ` +

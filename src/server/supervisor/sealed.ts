@@ -1,65 +1,78 @@
-/** A sealed server: it is alive but not ready, says what it waits for, and takes the shares of custodians. */
+/**
+ * A server without keys, because it is sealed or its key host is unavailable. It is alive but not ready, says
+ * what it waits for, and takes the shares of custodians.
+ */
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../base/errors.ts';
-import { exponentialBackoff } from '../../base/scheduling/retry.ts';
-import { createLog } from '../../base/wire/process-log.ts';
+import { createLog, type Log } from '../../base/wire/process-log.ts';
 import { SealError } from '../../keys/seal/file/error.ts';
-import type { ServerSeal } from '../../keys/seal/server-seal.ts';
-import { waitingFor } from '../../keys/seal/state.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
-import { sealProblems } from '../seal/problems.ts';
 import type { Settings } from '../settings/settings.ts';
 import { answerProbes, httpServer, type Reply } from '../startup/probes.ts';
+import type { KeyBackend } from './key-backend.ts';
 
-const pauseAfter = exponentialBackoff(1000, 60_000);
 const MAX_BODY = 4096;
 const log = createLog('supervisor');
 
-/** Resolves when the seal is open, or when `stop` aborts. Rejects with ListenError. */
+/** Resolves when keys can be used, or when `stop` aborts. Rejects with ListenError. */
 export async function waitUntilOpen(
-  seal: ServerSeal,
+  keys: KeyBackend,
   { data, adminListen }: Pick<Settings, 'data' | 'adminListen'>,
   stop: AbortSignal,
 ): Promise<void> {
-  if (seal.isOpen) return;
-  const opened = new AbortController();
-  const signal = AbortSignal.any([stop, opened.signal]);
+  const first = keys.obstacle;
+  if (first === undefined) return;
+  const obstacle = () => keys.obstacle ?? first;
   await using closing = new AsyncDisposableStack();
-  // Probes are not authenticated, so they name no slot and no custodian.
   if (adminListen !== null)
-    closing.defer(await answerProbes(adminListen, 'Sealed', sealProblems.kinds.Sealed.summary));
+    closing.defer(await answerProbes(adminListen, first.problem, () => obstacle().summary));
+  // The share that opens the seal must get its answer before the socket closes.
+  const answered = new Set<Promise<unknown>>();
   const operator = closing.adopt(
     httpServer(
-      (request) => answerOperator(seal, request),
-      () => seal.isOpen && opened.abort(),
+      async (request) =>
+        (await answerAboutSeal(keys, request, log)) ?? [
+          503,
+          { code: 'SealedException', message: obstacle().message },
+        ],
     ),
     (server) => void server.close().closeAllConnections(),
   );
+  operator.on('request', (_, response) => {
+    const closed: Promise<unknown> = new Promise((resolve) => response.once('close', resolve)).then(() =>
+      answered.delete(closed),
+    );
+    answered.add(closed);
+  });
   closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));
-
-  let logged = '';
-  for (let failures = 1; ; failures += 1) {
-    await seal.tryPrograms(signal);
-    if (seal.isOpen || signal.aborted) return;
-    const message = waitingFor(seal.describe());
-    if (message !== logged) log('sealed', { message });
-    logged = message;
-    await delay(pauseAfter(failures), undefined, { signal }).catch(() => undefined);
-  }
+  await openAndLog(keys, stop, log);
+  if (!stop.aborted) await Promise.all(answered);
 }
 
-async function answerOperator(seal: ServerSeal, request: IncomingMessage): Promise<Reply> {
+/** Like `keys.open`, and logs what a sealed backend waits for whenever that changes. */
+export function openAndLog(keys: KeyBackend, stop: AbortSignal, log: Log): Promise<void> {
+  let logged = '';
+  return keys.open(stop, ({ message }) => {
+    if (message !== logged) log('sealed', { message });
+    logged = message;
+  });
+}
+
+/** Answers the operations `DescribeSeal` and `Unseal`. Returns undefined for any other. */
+export async function answerAboutSeal(
+  keys: KeyBackend,
+  request: IncomingMessage,
+  log: Log,
+): Promise<Reply | undefined> {
   try {
-    if (request.url === '/DescribeSeal') return [200, seal.describe()];
-    if (request.url !== '/Unseal')
-      return [503, { code: 'SealedException', message: waitingFor(seal.describe()) }];
-    return [200, await seal.call({ call: 'share', share: await readShare(request) })];
+    if (request.url === '/DescribeSeal') return [200, await keys.call({ call: 'describe' })];
+    if (request.url !== '/Unseal') return undefined;
+    return [200, await keys.call({ call: 'share', share: await readShare(request) })];
   } catch (error) {
     const message = messageOf(error);
-    log('share-refused', { message });
+    if (request.url === '/Unseal') log('share-refused', { message });
     return [400, { code: 'SealException', message }];
   }
 }

@@ -19,6 +19,7 @@ import { LastCommit } from '../../keys/hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
 import { ServerListener } from '../../keys/hsm-host/server-listener.ts';
 import { createSealFile, loadSeal, openByFile } from '../../keys/seal/file/file.ts';
+import { hostSecretOf } from '../../keys/seal/file/host-secret.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { ensureMachineId } from './machine-id.ts';
@@ -63,7 +64,7 @@ export async function serveHsms(
   const { promise: stopped, resolve } = Promise.withResolvers<Stopped>();
   const host: HostProcess = new HostProcess({
     data,
-    sealKeys,
+    hostSecret: (family) => hostSecretOf(sealKeys(), family),
     machine: { id, address: settings.listen.host, backupTarget },
     devices: settings.devices,
     onPair: (pair) => listener.join(pair),

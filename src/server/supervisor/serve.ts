@@ -1,7 +1,7 @@
-/** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
+/** `lockholm serve`: locks the data folder, waits until keys can be used, and starts the supervisor. */
 
-import { existsSync, rmSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import { messageOf } from '../../base/errors.ts';
 import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
@@ -15,10 +15,6 @@ import { programFile } from '../../base/program-file.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { createLog } from '../../base/wire/process-log.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
-import { createSeal } from '../../keys/seal/create.ts';
-import { SealError } from '../../keys/seal/file/error.ts';
-import { recordSealUser } from '../../keys/seal/owner.ts';
-import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
 import { isReplacing } from '../backup/recover/replace-data.ts';
 import { prepareSocketFolder } from '../operator/socket.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';
@@ -31,6 +27,7 @@ import { volumeAddress } from '../settings/volumes.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import { removeAbandonedScratch } from './drill-scratch.ts';
 import { frontPlan, isSandboxed } from './front-sandbox.ts';
+import type { KeyBackend, OpenKeyBackend } from './key-backend.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import {
   checkEveryStart,
@@ -40,6 +37,7 @@ import {
   requireWholeFolder,
 } from './preflight.ts';
 import type { RunningServer } from './running-server.ts';
+import { waitUntilOpen } from './sealed.ts';
 
 const { NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
@@ -75,33 +73,26 @@ export async function serve(
   settings: Settings,
   read: () => Settings,
   settingsFile: () => string | undefined,
+  openKeys: OpenKeyBackend,
 ): Promise<RunningServer> {
   const { initFiles } = await checkEveryStart(settings);
   requireTlsFiles(settings);
   await checkFirstStart(settings);
-  const { data, unlock } = await withDiskSpace(
-    settings.data,
-    () => claimDataFolder(settings),
-    (error) => (error instanceof SealError ? dirname(settings.seal) : settings.data),
-  );
+  const { data, unlock } = await withDiskSpace(settings.data, () => claimDataFolder(settings));
   await removeAbandonedScratch(data).catch((error: unknown) =>
     createLog('supervisor')('drill-copy-not-removed', { reason: messageOf(error) }),
   );
-  // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a
-  // start.
-  const nextSeal = settings.store === null ? undefined : nextSealPath(settings.seal);
-  // Version 0.3.0 wrote that file to the data folder, where the front could read it.
-  if (nextSeal !== undefined)
-    for (const path of [nextSeal, join(data, 'next-seal')]) rmSync(path, { force: true });
-  const seal = new ServerSeal(settings.seal, read, nextSeal);
-  if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
-    unlock();
+  using closing = new DisposableStack();
+  closing.defer(unlock);
+  const keys = closing.adopt(await openKeys({ ...settings, data }, read), (open) => open.close());
+  if (keys.obstacle !== undefined && !(await unseal(keys, { ...settings, data }))) {
     return {
       ready: new Promise(() => undefined),
       stopped: Promise.resolve({ exitCode: 0, refusal: undefined }),
     };
   }
-  if (seal.isRotating && settings.nodes > 1)
+  const seal = await keys.call({ call: 'describe' });
+  if (seal.Rotating && settings.nodes > 1)
     throw new Error(
       'The seal is in the middle of a rotation. Complete it with one start with --nodes 1, and install the file next-seal that this writes beside the seal.',
     );
@@ -110,7 +101,7 @@ export async function serve(
     ready: Promise.withResolvers<Addresses>(),
   }));
   const ready = Promise.all(nodes.map((node) => node.ready.promise)).then(([first]) => {
-    if (!settings.dev) recordSealUser(settings.seal, data);
+    if (!settings.dev) keys.recordUse();
     return assertDefined(first, 'node');
   });
   const plan = (current: Settings) =>
@@ -123,7 +114,8 @@ export async function serve(
     nodes.map(({ place, ready }) => ({
       front: frontProgram({ ...settings, ...place }, plan),
       data: place.data,
-      seal,
+      keys,
+      waitForKeys: (stop) => waitUntilOpen(keys, { ...settings, ...place }, stop),
       devices: settings.devices,
       volumeListen: volumeAddress(settings),
       drainMs: settings.drainTimeout * 1000,
@@ -139,26 +131,27 @@ export async function serve(
     })),
   );
   stopWithParent(() => supervisor.stop());
+  const running = closing.move();
   return {
     ready: ready.then(({ endpoint, consoleUrl }) => ({
       consoleUrl,
       version: lockholmVersion(),
       endpoint,
       data,
-      seal: settings.seal,
+      seal: seal.Path,
       sealBesideData:
         settings.store === null &&
-        dirname(settings.seal) === data &&
-        seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
+        dirname(seal.Path) === data &&
+        seal.Slots.some(({ Kind }) => Kind === 'file'),
       dev: settings.dev,
       ...(settings.tls === 'auto' && { caBundle: authorityPath(data) }),
     })),
-    stopped: supervisor.stopped.finally(unlock).then((exitCode) => ({ exitCode, refusal })),
+    stopped: supervisor.stopped.finally(() => running.dispose()).then((exitCode) => ({ exitCode, refusal })),
   };
 }
 
-/** Returns false if the server was stopped before its seal was opened. */
-async function unseal(seal: ServerSeal, settings: Settings): Promise<boolean> {
+/** Returns false if the server was stopped before keys could be used. */
+async function unseal(keys: KeyBackend, settings: Settings): Promise<boolean> {
   const stopping = new AbortController();
   const stop = (): void => stopping.abort();
   // The settings are read again for each attempt, so a request to reload them needs no action.
@@ -166,15 +159,14 @@ async function unseal(seal: ServerSeal, settings: Settings): Promise<boolean> {
   process.on('SIGTERM', stop).on('SIGINT', stop).on('SIGHUP', onHangup);
   stopWithParent(stop);
   try {
-    const { waitUntilOpen } = await import('./sealed.ts');
-    await waitUntilOpen(seal, settings, stopping.signal);
+    await waitUntilOpen(keys, settings, stopping.signal);
     return !stopping.signal.aborted;
   } finally {
     process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', onHangup);
   }
 }
 
-/** Marks and locks the folder, and creates the seal of a new one. */
+/** Marks and locks the folder. */
 async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
   if (settings.store !== null || isReplacing(data))
@@ -185,9 +177,7 @@ async function claimDataFolder(settings: Settings): Promise<{ data: string; unlo
       'foreign',
       `${data} belongs to \`lockholm hsm host\`: choose another one with --data`,
     );
-  const unlock = await lockDataFolder(data, 'lock');
-  if (!holdsData(data) && !existsSync(settings.seal)) await createSeal(settings);
-  return { data, unlock };
+  return { data, unlock: await lockDataFolder(data, 'lock') };
 }
 
 function reloader(

@@ -1,6 +1,6 @@
 /**
- * The main process of `lockholm serve`. It has the root key, which must stay out of the process that parses
- * clients' requests. So no request passes through it.
+ * The main process of `lockholm serve`. It has the root key, or the pre-shared key of a key host. Both must
+ * stay out of the process that parses clients' requests, so it parses none.
  *
  * It starts the front and the engines as separate processes, and the hosts of HSMs and volumes when the front
  * asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop, the front
@@ -10,84 +10,20 @@ import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { isatty } from 'node:tty';
 import { messageOf } from '../../base/errors.ts';
-import { type BackoffOptions, defaultBackoff } from '../../base/processes/backoff.ts';
+import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
 import { type LaunchPlan, spawnConfined } from '../../base/processes/confinement.ts';
-import { killHung, type Liveness, type LivenessTimes } from '../../base/processes/liveness.ts';
+import { killHung, type Liveness } from '../../base/processes/liveness.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import { createLog, type Log } from '../../base/wire/process-log.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
-import { HostProcess, type HostProcessOptions } from '../../keys/hsm-host/host-process.ts';
-import type { ServerSeal } from '../../keys/seal/server-seal.ts';
+import { HostProcess } from '../../keys/hsm-host/host-process.ts';
 import type { SealRequest } from '../../keys/seal/state.ts';
-import { VolumeProcess, type VolumeProcessOptions } from '../../keys/volume-host/host-process.ts';
-import type { DrillCounts } from '../backup/drill-record.ts';
-import type { Reloaded } from '../settings/live.ts';
+import { VolumeProcess } from '../../keys/volume-host/host-process.ts';
 import { type Addresses, isFromFront, type ToFront } from '../startup/ipc.ts';
-import { Engines } from './engines.ts';
 import { volumeHostPlan } from './front-sandbox.ts';
-
-export interface SupervisorOptions {
-  readonly front: {
-    readonly main: string;
-    readonly argv: readonly string[];
-    /**
-     * Sent as the first IPC message. Arguments would be visible to all users of the machine, and limited in
-     * length.
-     */
-    readonly settings: JsonObject;
-    readonly env: Readonly<NodeJS.ProcessEnv>;
-    /** Called at each start, with the settings that the front gets. Without a plan, it is not confined. */
-    readonly sandbox?: (settings: JsonObject) => LaunchPlan | undefined;
-    /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
-    readonly launcher?: string;
-  };
-  /** The data folder, for the files of HSMs and volumes. */
-  readonly data: string;
-  /** The address for NBD clients. Default: any free port on loopback. */
-  readonly volumeListen?: VolumeProcessOptions['listen'];
-  /** The setting `devices`, for the host of the HSMs. */
-  readonly devices?: HostProcessOptions['devices'];
-  /** It MUST be open. */
-  readonly seal: ServerSeal;
-  /** Other supervisors use the same seal, so it must not change. */
-  readonly isSealShared?: boolean;
-  /** Milliseconds that the front may take to drain. Default 10,000. */
-  readonly drainMs?: number;
-  /** Further milliseconds that a stop may take to complete the backup. It is absent without a repository. */
-  readonly backupMs?: number;
-  readonly backoff?: BackoffOptions;
-  /** How to detect that the front or an engine hangs. */
-  readonly liveness?: LivenessTimes;
-  readonly log?: Log;
-  /** Reads the settings again after a SIGHUP or a request of the front. */
-  readonly reload?: () => Reloaded;
-  /** Called instead of `reload` when the front requests one. */
-  readonly onReloadWanted?: () => void;
-  /** Called when clients can connect, after each start of the front. */
-  readonly onReady?: (addresses: Addresses) => void;
-  /** Called with the progress and the result of a drill. */
-  readonly onDrill?: (counts: DrillCounts, isComplete: boolean) => void;
-  /** Called with advice for the operator if the front cannot start. The server then stops. */
-  readonly onRefused?: (message: string) => void;
-  /** Called with the cause whenever the server stops because of an error. */
-  readonly onFatal?: (message: string) => void;
-}
-
-export interface Supervisor {
-  /**
-   * Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error or an
-   * incomplete backup.
-   */
-  readonly stopped: Promise<number>;
-  /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
-  stop(): void;
-  readonly isStopping: boolean;
-  /** Reads the settings again, as for SIGHUP. The front logs the result. */
-  reload(): void;
-  /** For status and tests; undefined while that child is being restarted. */
-  pid(child: Lane | 'front' | 'hsm-host'): number | undefined;
-}
+import type { RunningEngines } from './key-backend.ts';
+import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 
 const DRAIN_MS = 10_000;
 /**
@@ -124,7 +60,7 @@ class Running implements Supervisor {
   readonly #log: Log;
   readonly #front: Child;
   readonly #liveness: Liveness;
-  #engines: Engines;
+  #engines: RunningEngines;
   readonly #hsms: HostProcess;
   readonly #volumes: VolumeProcess;
   readonly #finished: (code: number) => void;
@@ -137,10 +73,16 @@ class Running implements Supervisor {
   #settings: JsonObject;
   /** The plan of the present front. */
   #sandbox: LaunchPlan | undefined;
-  #stopping = false;
-  /** Pending while the front and the engines are restarted with other root keys. */
+  readonly #stop = new AbortController();
+  /** Pending while the front and the engines are restarted, with other root keys or after an outage. */
   #restart: Promise<void> | undefined;
-  #isRotating = false;
+  /** The root keys for which the present front and engines were started. */
+  #keysId = '';
+  readonly #unwatchKeys: () => void;
+  /** The last obstacle that was logged. */
+  #obstacle: string | undefined;
+  /** `disturbed`: keys were unavailable during its start, so a refusal says nothing about the data. */
+  #frontState: 'starting' | 'disturbed' | 'ready' = 'starting';
   #wasReady = false;
   /** Why the backup is incomplete, until the front reports that it is not. */
   #backupProblem = 'the stop was cut short';
@@ -159,7 +101,7 @@ class Running implements Supervisor {
     this.#hsms = new HostProcess({
       data: options.data,
       devices: options.devices,
-      sealKeys: () => options.seal.keys(),
+      hostSecret: (family) => options.keys.hostSecret(family),
       onPair: (socket) => this.#sendToFront({ type: 'hsm-host' }, socket),
       onFatal: (message) => this.#fail(message),
       log: this.#log,
@@ -182,7 +124,7 @@ class Running implements Supervisor {
         if (message.type === 'pong') this.#liveness.answered();
         else if (message.type === 'ready') this.#frontReady(message);
         else if (message.type === 'drill') options.onDrill?.(message.counts, message.isComplete);
-        else if (message.type === 'refused') options.onRefused?.(message.message);
+        else if (message.type === 'refused') this.#frontRefused(message.message);
         else if (message.type === 'stopped') this.#backupProblem = message.problem;
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
@@ -202,15 +144,16 @@ class Running implements Supervisor {
     );
     for (const signal of signals) process.on(signal, this.#onSignal);
     process.on('SIGHUP', this.#onHangup);
+    this.#unwatchKeys = options.keys.watch(() => this.#keysChanged());
     this.#front.start();
   }
 
   get isStopping(): boolean {
-    return this.#stopping;
+    return this.#stop.signal.aborted;
   }
 
   stop(): void {
-    if (this.#stopping) {
+    if (this.isStopping) {
       this.#graceMs = 0;
       this.#front.kill();
       this.#hsms.stopNow();
@@ -225,12 +168,10 @@ class Running implements Supervisor {
     return child === 'front' ? this.#front.pid : this.#engines.pid(child);
   }
 
-  #startEngines(): Engines {
-    const { seal, backoff = defaultBackoff, liveness } = this.#options;
-    this.#isRotating = seal.isRotating;
-    return Engines.start({
-      openSeal: () => seal.keys(),
-      isRotating: seal.isRotating,
+  #startEngines(): RunningEngines {
+    const { keys, backoff = defaultBackoff, liveness } = this.#options;
+    this.#keysId = keys.keysId;
+    return keys.startEngines({
       onPair: (lane, socket, restarts) => this.#sendToFront({ type: 'engine', lane, restarts }, socket),
       onSilent: (lane, silent) => this.#sendToFront({ type: 'silent', lane, silent }),
       onFatal: (message) => this.#fail(message),
@@ -241,30 +182,62 @@ class Running implements Supervisor {
   }
 
   async #callSeal(id: number, request: SealRequest): Promise<void> {
-    const { seal, isSealShared } = this.#options;
-    if (isSealShared && request.call === 'prepare') {
+    const { keys, isSealShared } = this.#options;
+    if (isSealShared && (request.call === 'prepare' || request.call === 'finish-rotation')) {
       const problem =
         'To change the seal, restart the server with --nodes 1, and repeat this command. Use several nodes again once you have installed the changed seal.';
       return this.#sendToFront({ type: 'seal', id, answer: { problem } });
     }
     const caller = this.#front.pid;
-    const answer = await seal.call(request).then(
+    const answer = await keys.call(request).then(
       (state) => ({ state }),
       (error: unknown) => ({ problem: messageOf(error) }),
     );
     if (this.#front.pid === caller) this.#sendToFront({ type: 'seal', id, answer });
-    if (seal.isRotating !== this.#isRotating && !this.#stopping)
-      this.#restart ??= this.#restartWithNewKeys().catch((error: unknown) => this.#fail(messageOf(error)));
+    this.#followRotation();
   }
 
-  /** A rotation of the seal begins and ends with this. HSMs keep running, so attended ones stay unlocked. */
-  async #restartWithNewKeys(): Promise<void> {
-    await this.#drain(this.#options.drainMs ?? DRAIN_MS, false);
-    await this.#engines.stop();
-    if (this.#stopping) return;
-    this.#restart = undefined;
-    this.#engines = this.#startEngines();
-    this.#front.start();
+  #keysChanged(): void {
+    const { obstacle } = this.#options.keys;
+    if (obstacle !== undefined && this.#frontState === 'starting') this.#frontState = 'disturbed';
+    if (obstacle?.message !== this.#obstacle && this.#restart === undefined) {
+      if (obstacle === undefined) this.#log('keys-available', {});
+      else this.#log('keys-unavailable', { message: obstacle.message });
+      this.#reportObstacle();
+    }
+    this.#obstacle = obstacle?.message;
+    this.#followRotation();
+  }
+
+  #reportObstacle(): void {
+    this.#sendToFront({ type: 'obstacle', summary: this.#options.keys.obstacle?.summary });
+  }
+
+  /**
+   * A rotation of the seal begins and ends with a restart. That follows from the state of the seal and not
+   * from the answer to a call, because a key host may carry out a call whose answer is then lost.
+   */
+  #followRotation(): void {
+    const { keys, isSealShared } = this.#options;
+    if (keys.keysId === this.#keysId || this.isStopping) return;
+    if (isSealShared) this.#fail('The root key of the seal has changed. Start again.');
+    else this.#restartWithKeys();
+  }
+
+  /** HSMs keep running, so attended ones stay unlocked. */
+  #restartWithKeys(): void {
+    const { drainMs = DRAIN_MS, waitForKeys } = this.#options;
+    const restart = async (): Promise<void> => {
+      this.#front.cancelRestart();
+      await this.#drain(drainMs, false);
+      await this.#engines.stop();
+      await waitForKeys?.(this.#stop.signal);
+      if (this.isStopping) return;
+      this.#restart = undefined;
+      this.#engines = this.#startEngines();
+      this.#front.start();
+    };
+    this.#restart ??= restart().catch((error: unknown) => this.#fail(messageOf(error)));
   }
 
   #spawnFront(): ChildProcess {
@@ -276,6 +249,7 @@ class Running implements Supervisor {
     // Sending to a front that just ended fails here, before its `exit` event.
     front.send(first, undefined, {}, () => undefined);
     this.#liveness.watch();
+    this.#frontState = 'starting';
     // An engine that is not ready yet is paired when it is.
     for (const lane of lanes) this.#engines.requestPair(lane);
     return front;
@@ -293,19 +267,33 @@ class Running implements Supervisor {
 
   #frontReady(addresses: Addresses): void {
     this.#wasReady = true;
+    this.#frontState = 'ready';
+    this.#reportObstacle();
     this.#options.onReady?.(addresses);
+  }
+
+  #frontRefused(message: string): void {
+    if (this.#restart === undefined && !this.#isFrontDisturbed) this.#options.onRefused?.(message);
+  }
+
+  get #isFrontDisturbed(): boolean {
+    const { keys, waitForKeys } = this.#options;
+    if (waitForKeys === undefined || this.#frontState === 'ready') return false;
+    return this.#frontState === 'disturbed' || keys.obstacle !== undefined;
   }
 
   #frontEnded(code: number | null): boolean {
     this.#liveness.stop();
-    if (this.#stopping || this.#restart !== undefined) return false;
-    if (code !== FATAL_EXIT) return true;
-    this.#fail('the front refused to start');
+    if (this.isStopping || this.#restart !== undefined) return false;
+    if (code !== FATAL_EXIT && this.#frontState === 'ready') this.#frontState = 'starting';
+    if (this.#isFrontDisturbed) this.#restartWithKeys();
+    else if (code === FATAL_EXIT) this.#fail('the front refused to start');
+    else return true;
     return false;
   }
 
   #fail(message: string): void {
-    if (this.#stopping) return;
+    if (this.isStopping) return;
     this.#log('fatal', { message });
     this.#options.onFatal?.(message);
     void this.#shutDown(async () => 1);
@@ -326,12 +314,13 @@ class Running implements Supervisor {
 
   /** `first` returns the exit code. */
   async #shutDown(first: () => Promise<number>): Promise<void> {
-    this.#stopping = true;
+    this.#stop.abort();
     const code = await first();
     await this.#front.stop(this.#graceMs ?? GRACE_MS);
     await this.#volumes.stop();
     await this.#hsms.stop(this.#graceMs);
     await this.#engines.stop(this.#graceMs);
+    this.#unwatchKeys();
     for (const signal of signals) process.off(signal, this.#onSignal);
     process.off('SIGHUP', this.#onHangup);
     this.#finished(code);

@@ -36,6 +36,7 @@ import { ShareCollector } from '../../../src/keys/seal/file/quorum.ts';
 import { toVolumeHost } from '../../../src/keys/volume-host/messages.ts';
 import { checkRequest, parseRequest } from '../../../src/keys/volume-host/nbd/requests.ts';
 import { parseSignedReport } from '../../../src/server/custody/report/signed.ts';
+import { keyHostMessages } from '../../../src/server/key-host/messages.ts';
 import { parseXmlError } from '../../../src/server/platform/bucket/s3-wire.ts';
 import { parseMarker } from '../../../src/server/services/s3/content/bucket/marker.ts';
 import { parseUnsealRequest } from '../../../src/server/supervisor/sealed.ts';
@@ -95,6 +96,7 @@ const TEXTS = [
   `age1${'a'.repeat(58)}`,
   'a'.repeat(16),
   'a'.repeat(32),
+  'host:/data',
   `${'a'.repeat(16)}/${'a'.repeat(64)}`,
 ];
 
@@ -163,6 +165,7 @@ export const peerTargets: Targets = {
   'messages from an HSM host': ofMessages(toFront),
   'messages to a broker': ofMessages(toBroker),
   'messages to a volume host': ofMessages(toVolumeHost),
+  'messages to a key host': ofMessages(keyHostMessages),
   'binding of a token': ofBytes(decodeBinding, frameError, encodeBinding(keyBinding)),
   'NBD request': ofBytes(
     (head) =>

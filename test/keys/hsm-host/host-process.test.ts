@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { HostProcess } from '../../../src/keys/hsm-host/host-process.ts';
-import { newSealKeys } from '../../../src/keys/seal/file/root-keys.ts';
 
 test('a second stop interrupts a first one that is waiting for HSMs', { timeout: 30_000 }, async (t) => {
   const data = mkdtempSync(join(tmpdir(), 'lockholm-hsm-host-'));
@@ -13,7 +12,7 @@ test('a second stop interrupts a first one that is waiting for HSMs', { timeout:
   const paired = Promise.withResolvers<Socket>();
   const host = new HostProcess({
     data,
-    sealKeys: newSealKeys,
+    hostSecret: () => Buffer.alloc(32),
     onPair: paired.resolve,
     onFatal: (message) => paired.reject(new Error(message)),
     log: () => undefined,

@@ -45,6 +45,8 @@ export interface SealHeader {
   readonly generation: number;
   /** When the last rotation was completed. */
   readonly rotated?: number;
+  /** The first generation whose root key was created on a key host. A server that writes the seal drops it. */
+  readonly keyHostSince?: number;
   readonly slots: readonly Slot[];
   /** A copy of the seal that has such a slot still opens the root key of that generation. */
   readonly removed: readonly {
@@ -99,8 +101,16 @@ export function newFileSlot(root: KeyObject): FileSlot {
   return { id: 'file', kind: 'file', key: key.toString('base64'), ...wrapRoot(key, newSalt(), root) };
 }
 
-const headerData = ({ generation, rotated, slots, removed }: SealHeader): Buffer =>
-  Buffer.from(canonicalJson({ generation, ...(rotated !== undefined && { rotated }), slots, removed }));
+const headerData = ({ generation, rotated, keyHostSince, slots, removed }: SealHeader): Buffer =>
+  Buffer.from(
+    canonicalJson({
+      generation,
+      ...(rotated !== undefined && { rotated }),
+      ...(keyHostSince !== undefined && { keyHostSince }),
+      slots,
+      removed,
+    }),
+  );
 
 /**
  * Encrypts the keys. The header is authenticated too, so that a rotation cannot be made to serve a planted

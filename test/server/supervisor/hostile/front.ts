@@ -23,6 +23,7 @@ const supervisor = listenToSupervisor({
   drain: () => process.exit(0),
   silent: () => undefined,
   volumeHost: () => undefined,
+  obstacle: () => undefined,
   reloaded: () => undefined,
 });
 const { data, seal } = (await supervisor.settings) as { data: string; seal: string };

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
 import { frontPlan } from '../../../../src/server/supervisor/front-sandbox.ts';
+import { LocalKeys } from '../../../../src/server/supervisor/local-keys.ts';
 import { startSupervisor } from '../../../../src/server/supervisor/supervisor.ts';
 
 const [, , folder = '', kind, ...attacks] = process.argv;
@@ -23,10 +24,8 @@ const supervisor = startSupervisor({
     env: { ...process.env, NODE_OPTIONS: '' },
   },
   data: settings.data,
-  seal: new ServerSeal(
-    settings.seal,
-    () => settings,
-    kind === 'node' ? nextSealPath(settings.seal) : undefined,
+  keys: new LocalKeys(
+    new ServerSeal(settings.seal, () => settings, kind === 'node' ? nextSealPath(settings.seal) : undefined),
   ),
   devices: [{ name: 'safe', account: '000000000000', module: '/vendor.so', token: 'safe' }],
   onReady: () => supervisor.stop(),

@@ -1,0 +1,24 @@
+/** `--permit`: the first of the two steps that change a seal on a key host (keys/seal/permit.ts). */
+
+import { PERMIT_MS } from '../../keys/seal/permit.ts';
+import type { SealChange } from '../../keys/seal/state.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { optionGroup } from '../options.ts';
+import { print } from '../output.ts';
+import { permitChange } from './permit.ts';
+import { describeSeal } from './show.ts';
+
+export const withPermitOption = optionGroup((command) =>
+  command.option('--permit', 'on a key host: change nothing, but let its server make exactly this change'),
+);
+
+/** Writes a permit that outlasts this command. Rejects with Failure. */
+export async function permitForServer(data: string, change: SealChange): Promise<void> {
+  const { Path, KeyHost } = await describeSeal(data);
+  if (KeyHost !== undefined)
+    throw new Failure(`Use --permit on the key host ${KeyHost.Address}, not on its server.`, EXIT_USAGE);
+  permitChange(Path, change);
+  print(
+    `This change is permitted once, for ${PERMIT_MS / 60_000} minutes. Now run the same command on the server, without --permit.`,
+  );
+}

@@ -1,0 +1,111 @@
+/** Accepts TLS connections that have a pre-shared key, and bounds what all others can cost. */
+import { constants } from 'node:crypto';
+import type { AddressInfo, Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { Log } from '../../base/wire/process-log.ts';
+import type { HsmAddress } from '../hsm/client/connection.ts';
+import { type HostKind, keepAlive, tlsOptionsFor } from './preshared-key.ts';
+
+const HANDSHAKE_MS = 5_000;
+/** Connections that have not authenticated yet. When there are more, the oldest is closed. */
+const MAX_UNAUTHENTICATED = 64;
+const REPORT_MS = 60_000;
+
+export interface PskListenerOptions {
+  readonly kind: HostKind;
+  /** Whether a client may connect from this address. Others are closed before TLS. Default: all may. */
+  readonly admits?: (address: string) => boolean;
+  /** Returns the key of a PSK identity, or null to refuse it. */
+  keyOf(identity: string): Buffer | null;
+  /** Takes a client that has proved that it has the key of `identity`. */
+  accept(client: TLSSocket, identity: string): void;
+  readonly log: Log;
+}
+
+export class PskListener {
+  readonly #options: PskListenerOptions;
+  readonly #listener: Server;
+  readonly #open = new Set<Socket>();
+  readonly #unauthenticated = new Set<Socket>();
+  #refused = 0;
+
+  constructor(options: PskListenerOptions) {
+    this.#options = options;
+    const identities = new WeakMap<TLSSocket, string>();
+    const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
+      const key = options.keyOf(identity);
+      if (key !== null) identities.set(client, identity);
+      return key;
+    };
+    this.#listener = createServer(
+      // A resumed session has no identity, so none is resumed.
+      {
+        ...tlsOptionsFor(options.kind),
+        secureOptions: constants.SSL_OP_NO_TICKET,
+        handshakeTimeout: HANDSHAKE_MS,
+        pskCallback,
+      },
+      (client: TLSSocket) => this.#accept(client, identities.get(client) ?? ''),
+    );
+    this.#listener.on('connection', (socket: Socket) => this.#admit(socket));
+    this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
+      this.#reportRefusal(error.code ?? error.message, client.remoteAddress);
+      client.destroy();
+    });
+  }
+
+  /** Resolves with the port. */
+  listen(address: HsmAddress): Promise<number> {
+    const { promise, resolve, reject } = Promise.withResolvers<number>();
+    this.#listener.once('error', reject);
+    this.#listener.listen(address, () => resolve((this.#listener.address() as AddressInfo).port));
+    return promise;
+  }
+
+  /** Ends every connection, including those in their handshake. */
+  disconnectAll(): void {
+    for (const socket of this.#open) socket.destroy();
+  }
+
+  close(): void {
+    this.#listener.close();
+    this.disconnectAll();
+  }
+
+  #admit(socket: Socket): void {
+    if (this.#options.admits?.(socket.remoteAddress ?? '') === false) {
+      this.#reportRefusal('its address is not allowed', socket.remoteAddress);
+      socket.destroy();
+      return;
+    }
+    this.#open.add(socket);
+    this.#unauthenticated.add(socket);
+    socket.once('close', () => {
+      this.#open.delete(socket);
+      this.#unauthenticated.delete(socket);
+    });
+    const [oldest] = this.#unauthenticated;
+    if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.destroy();
+  }
+
+  #accept(client: TLSSocket, identity: string): void {
+    for (const socket of this.#unauthenticated)
+      if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
+        this.#unauthenticated.delete(socket);
+    this.#options.accept(keepAlive(client), identity);
+  }
+
+  /**
+   * Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the
+   * disk.
+   */
+  #reportRefusal(reason: string, from = ''): void {
+    this.#refused += 1;
+    if (this.#refused > 1) return;
+    this.#options.log('stranger-refused', { from, reason });
+    setTimeout(() => {
+      if (this.#refused > 1) this.#options.log('strangers-refused', { more: this.#refused - 1 });
+      this.#refused = 0;
+    }, REPORT_MS).unref();
+  }
+}

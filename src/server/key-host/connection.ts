@@ -1,0 +1,43 @@
+/** A server's end of one control connection to its key host, with the lanes that belong to it. */
+
+import type { TLSSocket } from 'node:tls';
+import { Link } from '../../base/wire/link.ts';
+import { connectToHost, KEY_HOST } from '../../keys/hsm-host/preshared-key.ts';
+import type { ListenAddress } from '../settings/settings.ts';
+import {
+  CONTROL_IDENTITY,
+  type KeyHostMessages,
+  keyHostErrors,
+  keyHostMessages,
+  laneIdentity,
+} from './messages.ts';
+
+export interface Connection {
+  readonly call: Link<KeyHostMessages, 'refused'>['call'];
+  /** Aborts when the connection has ended. Its lanes end with it. */
+  readonly ended: AbortSignal;
+  /** Resolves with a paused socket that leads to the engine of a ticket. */
+  openLane(ticket: string): Promise<TLSSocket>;
+  close(): void;
+}
+
+/** A change of the seal runs the program of each slot several times, and each run may take 30 seconds. */
+const DEADLINE_MS = 10 * 60_000;
+
+/** Rejects if the key host cannot be reached. The connection ends when `stop` aborts. */
+export async function connect(address: ListenAddress, psk: Buffer, stop: AbortSignal): Promise<Connection> {
+  const ending = new AbortController();
+  const ended = AbortSignal.any([stop, ending.signal]);
+  const open = (identity: string) => connectToHost(address, { psk, identity }, KEY_HOST, ended);
+  const link = new Link(await open(CONTROL_IDENTITY), keyHostMessages, keyHostErrors, {
+    closed: () => ending.abort(),
+    deadlineMs: DEADLINE_MS,
+    pauseWhenBlocked: false,
+  });
+  return {
+    call: link.call.bind(link),
+    ended,
+    openLane: (ticket) => open(laneIdentity(ticket)),
+    close: () => link.close(),
+  };
+}

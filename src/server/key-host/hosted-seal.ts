@@ -1,0 +1,82 @@
+/** The seal of a key host, with the rules that follow from having several clients, all of them distrusted. */
+
+import { systemClock } from '../../base/clock.ts';
+import { TokenBucket } from '../../base/scheduling/token-bucket.ts';
+import { listUsers, recordSealUser, usersNotePath } from '../../keys/seal/owner.ts';
+import { nextSealPath, type ServerSeal } from '../../keys/seal/server-seal.ts';
+import type { SealChange, SealState } from '../../keys/seal/state.ts';
+import { LocalKeys } from '../supervisor/local-keys.ts';
+import { KeyHostError, type Role } from './messages.ts';
+
+export interface Client {
+  readonly server: string;
+  readonly role: Role;
+}
+
+/** A server checks hourly. Each check runs the program of every slot, and logs in to its device. */
+const CHECKS = { burst: 10, perSecond: 1 / 30 };
+const MAX_USERS = 256;
+
+export const refused = (message: string): KeyHostError => new KeyHostError('refused', message);
+
+export class HostedSeal {
+  readonly keys: LocalKeys;
+  readonly #seal: ServerSeal;
+  readonly #path: string;
+  readonly #checks = new TokenBucket(CHECKS);
+  #servesNodes = false;
+
+  constructor(seal: ServerSeal, path: string) {
+    this.keys = new LocalKeys(seal);
+    this.#seal = seal;
+    this.#path = path;
+  }
+
+  describe(): SealState {
+    return this.#seal.describe();
+  }
+
+  /** Throws KeyHostError if the client may not use the seal. */
+  admit({ role }: Client): void {
+    const [user] = role === 'new' ? listUsers(this.#path) : [];
+    if (user !== undefined)
+      throw refused(
+        `This server has no data, but the seal belongs to a server, which ran in ${user}. Check --data, and that its disk ` +
+          'is mounted; if the data is lost, restore a backup. A new server needs a key host of its own; or remove ' +
+          `${usersNotePath(this.#path)} on the key host, if no data or backup needs its seal.`,
+      );
+    if (role !== 'node') return;
+    // The key hosts of other nodes need the same seal, so none may change in place.
+    this.#servesNodes = true;
+    this.#seal.writeChangesTo(nextSealPath(this.#path));
+  }
+
+  recordUse({ server }: Client): void {
+    if (listUsers(this.#path).length < MAX_USERS) recordSealUser(this.#path, server);
+  }
+
+  async check(): Promise<void> {
+    if (!this.#checks.take(systemClock.now()))
+      throw refused('The key host has checked its slots too often. Try again in a minute.');
+    await this.keys.call({ call: 'check' });
+  }
+
+  /**
+   * Throws KeyHostError if another server could be affected by the change. After a rotation it could not
+   * start. During one, it could finish the rotation before `client` has moved its data to the new key.
+   */
+  requireAlone({ change }: SealChange, client: Client, others: readonly Client[]): void {
+    if (change !== 'rotate' || this.#servesNodes) return;
+    const [connected] = others;
+    if (connected !== undefined)
+      throw refused(
+        `${connected.server} is connected to the key host too, perhaps for a drill. Rotate when it has stopped.`,
+      );
+    const other = listUsers(this.#path).find((user) => user !== client.server);
+    if (other !== undefined)
+      throw refused(
+        `${other} has used the same seal, and could not start after a rotation. If that server is gone, remove its ` +
+          `line from ${usersNotePath(this.#path)} on the key host.`,
+      );
+  }
+}

@@ -1,0 +1,103 @@
+/** Decides which connections a key host accepts, and limits how many there are. */
+
+import type { TLSSocket } from 'node:tls';
+import { addressMatcher } from '../../base/net/trusted-proxies.ts';
+import type { Log } from '../../base/wire/process-log.ts';
+import { agreedVersion, KEY_HOST } from '../../keys/hsm-host/preshared-key.ts';
+import { PskListener } from '../../keys/hsm-host/psk-listener.ts';
+import type { ListenAddress } from '../settings/settings.ts';
+import { type HostedSeal, refused } from './hosted-seal.ts';
+import { CONTROL_IDENTITY, MAX_ENGINE_PAIRS } from './messages.ts';
+import { Session } from './session.ts';
+
+/** What a server needs in order to connect. */
+export interface Admission {
+  /** The pre-shared key. Without one, no server is admitted. */
+  readonly key: Buffer | undefined;
+  readonly networks: readonly string[];
+}
+
+const MAX_SESSIONS = 64;
+
+export class KeyHostListener {
+  readonly #seal: HostedSeal;
+  readonly #log: Log;
+  readonly #listener: PskListener;
+  readonly #sessions = new Set<Session>();
+  #admission: Admission = { key: undefined, networks: [] };
+  #isListed = addressMatcher([]);
+  #enginePairs = 0;
+
+  /** It admits no server until `admit` is called. */
+  constructor(seal: HostedSeal, log: Log) {
+    this.#seal = seal;
+    this.#log = log;
+    this.#listener = new PskListener({
+      kind: KEY_HOST,
+      admits: (address) => this.#isListed(address),
+      keyOf: () => this.#admission.key ?? null,
+      accept: (client, identity) => this.#accept(client, identity),
+      log,
+    });
+  }
+
+  get sessions(): readonly Session[] {
+    return [...this.#sessions];
+  }
+
+  /** Resolves with the port. */
+  listen(address: ListenAddress): Promise<number> {
+    return this.#listener.listen(address);
+  }
+
+  /** Sets who may connect. If that differs from before, every connection has ended when this returns. */
+  admit(admission: Admission): void {
+    const { key, networks } = this.#admission;
+    const isSameKey = key !== undefined && admission.key?.equals(key) === true;
+    if (isSameKey && networks.join() === admission.networks.join()) return;
+    this.#admission = admission;
+    this.#isListed = addressMatcher(admission.networks);
+    for (const session of this.sessions) session.close('the pre-shared key or key-host-allow has changed');
+    this.#listener.disconnectAll();
+  }
+
+  close(): void {
+    for (const session of this.sessions) session.close('the key host stops');
+    this.#listener.close();
+  }
+
+  #accept(client: TLSSocket, identity: string): void {
+    client.on('error', () => client.destroy());
+    // A client that offers no protocol at all passes the handshake.
+    if (agreedVersion(client) !== KEY_HOST.version) client.destroy();
+    else if (identity === CONTROL_IDENTITY) this.#startSession(client);
+    else if (!this.sessions.some((session) => session.join(client, identity))) client.destroy();
+  }
+
+  #startSession(client: TLSSocket): void {
+    if (this.#sessions.size >= MAX_SESSIONS) {
+      client.destroy();
+      return;
+    }
+    const session: Session = new Session(client, {
+      seal: this.#seal,
+      from: client.remoteAddress ?? '',
+      log: this.#log,
+      others: () => this.sessions.flatMap((other) => (other === session ? [] : (other.client ?? []))),
+      reserveEngines: () => this.#reserveEngines(),
+      closed: () => this.#sessions.delete(session),
+    });
+    this.#sessions.add(session);
+  }
+
+  #reserveEngines(): Disposable {
+    if (this.#enginePairs >= MAX_ENGINE_PAIRS)
+      throw refused(`It runs ${MAX_ENGINE_PAIRS} pairs of engines already.`);
+    this.#enginePairs += 1;
+    return {
+      [Symbol.dispose]: () => {
+        this.#enginePairs -= 1;
+      },
+    };
+  }
+}

@@ -1,0 +1,63 @@
+/** The operator's socket of a key host. Custodians send their shares here, so that no server sees them. */
+
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { Log } from '../../base/wire/process-log.ts';
+import { placeOperatorSocket } from '../operator/socket.ts';
+import { httpServer, type Reply } from '../startup/probes.ts';
+import type { KeyBackend } from '../supervisor/key-backend.ts';
+import { answerAboutSeal } from '../supervisor/sealed.ts';
+import type { KeyHostListener } from './listener.ts';
+
+/** The answer to `DescribeKeyHost` and `ReloadKeyHost`. */
+export interface KeyHostState {
+  readonly Address: string;
+  /** `Server` is the name that the client states. */
+  readonly Connections: readonly { readonly From: string; readonly Server: string; readonly Since: string }[];
+}
+
+export interface OperatorParts {
+  readonly data: string;
+  readonly address: string;
+  readonly keys: KeyBackend;
+  readonly listener: KeyHostListener;
+  /** Reads the pre-shared key and the listed addresses again. Rejects with advice for the operator. */
+  reload(): Promise<void>;
+  readonly log: Log;
+}
+
+/** Resolves with a function that closes the socket. */
+export async function serveOperator(parts: OperatorParts): Promise<() => Promise<void>> {
+  const server = httpServer((request) =>
+    answer(parts, request).catch((error: unknown) => refusal(messageOf(error))),
+  );
+  const remove = await placeOperatorSocket(parts.data, (path) => once(server.listen({ path }), 'listening'));
+  return () => {
+    server.close().closeAllConnections();
+    return remove();
+  };
+}
+
+async function answer(parts: OperatorParts, request: IncomingMessage): Promise<Reply> {
+  if (request.url === '/ReloadKeyHost') await parts.reload();
+  if (request.url === '/ReloadKeyHost' || request.url === '/DescribeKeyHost') return [200, describe(parts)];
+  return (
+    (await answerAboutSeal(parts.keys, request, parts.log)) ??
+    refusal(
+      'This is a key host. Run this command on the server; a change of the seal needs --permit here first.',
+    )
+  );
+}
+
+const refusal = (message: string): Reply => [400, { code: 'KeyHostException', message }];
+
+const describe = ({ address, listener }: OperatorParts): KeyHostState => ({
+  Address: address,
+  Connections: listener.sessions.map(({ from, client, since }) => ({
+    From: from,
+    Server: client?.server ?? '',
+    Since: isoTime(since),
+  })),
+});

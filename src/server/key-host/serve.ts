@@ -1,0 +1,110 @@
+/** `lockholm key host`: has the seal and runs the engines of servers on other machines. */
+
+import { existsSync, rmSync } from 'node:fs';
+import { isatty } from 'node:tty';
+import { messageOf } from '../../base/errors.ts';
+import { DataFolderError, openDataFolder } from '../../base/files/data-folder.ts';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { lockholmVersion } from '../../base/files/version.ts';
+import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { createPresharedKey, KEY_HOST, readPresharedKey } from '../../keys/hsm-host/preshared-key.ts';
+import { createSeal } from '../../keys/seal/create.ts';
+import { nextSealPath, ServerSeal } from '../../keys/seal/server-seal.ts';
+import type { Settings } from '../settings/settings.ts';
+import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
+import { holdsData } from '../supervisor/preflight.ts';
+import { openAndLog } from '../supervisor/sealed.ts';
+import { HostedSeal } from './hosted-seal.ts';
+import { KeyHostListener } from './listener.ts';
+import { serveOperator } from './operator.ts';
+
+export interface ServedKeys {
+  readonly version: string;
+  /** Where it listens for servers. */
+  readonly address: string;
+  /** Absolute paths. */
+  readonly data: string;
+  readonly seal: string;
+  readonly keyFile: string;
+  /** The addresses and networks from which servers may connect. */
+  readonly allowed: readonly string[];
+  /** Resolves after SIGTERM or SIGINT, when it has stopped. */
+  readonly stopped: Promise<void>;
+}
+
+const log = createLog('key-host');
+
+/**
+ * Resolves when it listens, although the seal may still be closed. `read` is called to reload the settings.
+ * Rejects with advice for the operator.
+ */
+export async function serveKeys(settings: Settings, read: () => Settings): Promise<ServedKeys> {
+  await using closing = new AsyncDisposableStack();
+  const data = await claimDataFolder(settings, closing);
+  const seal = await loadSeal(settings, read);
+  const listener = closing.adopt(new KeyHostListener(seal, log), (open) => open.close());
+  if (!existsSync(settings.keyHostKey)) await createPresharedKey(settings.keyHostKey, KEY_HOST);
+  const reloads = new TaskQueue();
+  const reload = () => reloads.run(() => readAdmission(listener, read));
+  await reload();
+  const port = await explainListenError(settings.listen, listener.listen(settings.listen));
+  const address = hostAndPort({ ...settings.listen, port });
+  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, reload, log }));
+
+  const stopping = new AbortController();
+  const stopped = Promise.withResolvers<void>();
+  const stop = (): void => {
+    stopping.abort();
+    stopped.resolve();
+  };
+  const reloadAndLog = () => reload().catch((error) => log('not-reloaded', { reason: messageOf(error) }));
+  process.on('SIGTERM', stop).on('SIGINT', stop);
+  // On a terminal, SIGHUP means that the terminal was closed.
+  process.on('SIGHUP', isatty(0) ? stop : reloadAndLog);
+  void openAndLog(seal.keys, stopping.signal, log);
+  const running = closing.move();
+  return {
+    version: lockholmVersion(),
+    address,
+    data,
+    seal: settings.seal,
+    keyFile: settings.keyHostKey,
+    allowed: settings.keyHostAllow,
+    stopped: stopped.promise.then(() => running.disposeAsync()),
+  };
+}
+
+async function claimDataFolder({ data, keyHost }: Settings, closing: AsyncDisposableStack): Promise<string> {
+  if (keyHost !== null)
+    throw new Error('These settings have key-host, so they are a server’s. A key host needs its own.');
+  const { path } = await openDataFolder(data);
+  if (holdsData(path) || existsSync(hsmsPath(path)))
+    throw new DataFolderError(
+      'foreign',
+      `${path} is the data folder of a server or of HSMs: choose another one with --data`,
+    );
+  closing.defer(await lockDataFolder(path, 'lock'));
+  return path;
+}
+
+async function loadSeal(settings: Settings, read: () => Settings): Promise<HostedSeal> {
+  const { seal, keyHostKey } = settings;
+  // The seal is created before the key. So if the key exists, a missing seal was lost, and must not be replaced.
+  if (!existsSync(seal) && !existsSync(keyHostKey)) await createSeal(settings, 'key-host');
+  // As on a node, a changed seal takes effect only if the operator installs it.
+  rmSync(nextSealPath(seal), { force: true });
+  return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal);
+}
+
+/** If the settings or the key cannot be read, no server is admitted: the operator may want to cut one off. */
+async function readAdmission(listener: KeyHostListener, read: () => Settings): Promise<void> {
+  try {
+    const { keyHostKey, keyHostAllow } = read();
+    listener.admit({ key: await readPresharedKey(keyHostKey, KEY_HOST), networks: keyHostAllow });
+  } catch (cause) {
+    listener.admit({ key: undefined, networks: [] });
+    throw new Error(`The key host admits no server. ${messageOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,80 @@
+/** What a supervisor is given, and what it offers. supervisor.ts implements it. */
+import type { BackoffOptions } from '../../base/processes/backoff.ts';
+import type { LaunchPlan } from '../../base/processes/confinement.ts';
+import type { LivenessTimes } from '../../base/processes/liveness.ts';
+import type { JsonObject } from '../../base/text/json.ts';
+import type { Log } from '../../base/wire/process-log.ts';
+import type { Lane } from '../../keys/engine/protocol/ipc.ts';
+import type { HostProcessOptions } from '../../keys/hsm-host/host-process.ts';
+import type { VolumeProcessOptions } from '../../keys/volume-host/host-process.ts';
+import type { DrillCounts } from '../backup/drill-record.ts';
+import type { Reloaded } from '../settings/live.ts';
+import type { Addresses } from '../startup/ipc.ts';
+import type { KeyBackend } from './key-backend.ts';
+
+export interface SupervisorOptions {
+  readonly front: {
+    readonly main: string;
+    readonly argv: readonly string[];
+    /**
+     * Sent as the first IPC message. Arguments would be visible to all users of the machine, and limited in
+     * length.
+     */
+    readonly settings: JsonObject;
+    readonly env: Readonly<NodeJS.ProcessEnv>;
+    /** Called at each start, with the settings that the front gets. Without a plan, it is not confined. */
+    readonly sandbox?: (settings: JsonObject) => LaunchPlan | undefined;
+    /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
+    readonly launcher?: string;
+  };
+  /** The data folder, for the files of HSMs and volumes. */
+  readonly data: string;
+  /** The address for NBD clients. Default: any free port on loopback. */
+  readonly volumeListen?: VolumeProcessOptions['listen'];
+  /** The setting `devices`, for the host of the HSMs. */
+  readonly devices?: HostProcessOptions['devices'];
+  /** It MUST have been opened. The caller closes it. */
+  readonly keys: KeyBackend;
+  /**
+   * Called in place of starting a front while `keys` has an obstacle. Resolves when that is gone, or when
+   * `stop` aborts. Without it, a front that cannot start for lack of keys ends the supervisor.
+   */
+  readonly waitForKeys?: (stop: AbortSignal) => Promise<void>;
+  /** Other supervisors use the same seal, so it must not change. */
+  readonly isSealShared?: boolean;
+  /** Milliseconds that the front may take to drain. Default 10,000. */
+  readonly drainMs?: number;
+  /** Further milliseconds that a stop may take to complete the backup. It is absent without a repository. */
+  readonly backupMs?: number;
+  readonly backoff?: BackoffOptions;
+  /** How to detect that the front or an engine hangs. */
+  readonly liveness?: LivenessTimes;
+  readonly log?: Log;
+  /** Reads the settings again after a SIGHUP or a request of the front. */
+  readonly reload?: () => Reloaded;
+  /** Called instead of `reload` when the front requests one. */
+  readonly onReloadWanted?: () => void;
+  /** Called when clients can connect, after each start of the front. */
+  readonly onReady?: (addresses: Addresses) => void;
+  /** Called with the progress and the result of a drill. */
+  readonly onDrill?: (counts: DrillCounts, isComplete: boolean) => void;
+  /** Called with advice for the operator if the front cannot start. The server then stops. */
+  readonly onRefused?: (message: string) => void;
+  /** Called with the cause whenever the server stops because of an error. */
+  readonly onFatal?: (message: string) => void;
+}
+
+export interface Supervisor {
+  /**
+   * Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error or an
+   * incomplete backup.
+   */
+  readonly stopped: Promise<number>;
+  /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
+  stop(): void;
+  readonly isStopping: boolean;
+  /** Reads the settings again, as for SIGHUP. The front logs the result. */
+  reload(): void;
+  /** For status and tests; undefined while that child is being restarted. */
+  pid(child: Lane | 'front' | 'hsm-host'): number | undefined;
+}
