@@ -139,7 +139,10 @@ for (const [name, open] of Object.entries(subjects))
       await keys.call({ call: 'finish-rotation', families: ['cluster-a'] });
 
       assert.equal(new Set([...ids, keys.keysId]).size, 3);
-      assert.deepEqual([await keys.opensDomainState(blob), await keys.opensDomainState(next.blob)], [false, true]);
+      assert.deepEqual(
+        [await keys.opensDomainState(blob), await keys.opensDomainState(next.blob)],
+        [false, true],
+      );
       assert.deepEqual(await keys.hostSecret('cluster-a'), secret);
       // A new front asks for new pairs, and finds the same engines.
       const session = second.engine.sessionOf('decrypt');
