@@ -51,11 +51,11 @@ export async function waitUntilOpen(
   if (!stop.aborted) await Promise.all(answered);
 }
 
-/** Like `keys.open`, and logs what a sealed backend waits for whenever that changes. */
+/** Like `keys.open`, and logs what it waits for whenever that changes. */
 export function openAndLog(keys: KeyBackend, stop: AbortSignal, log: Log): Promise<void> {
   let logged = '';
-  return keys.open(stop, ({ message }) => {
-    if (message !== logged) log('sealed', { message });
+  return keys.open(stop, ({ problem, message }) => {
+    if (message !== logged) log(problem === 'Sealed' ? 'sealed' : 'keys-unavailable', { message });
     logged = message;
   });
 }

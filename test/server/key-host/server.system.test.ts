@@ -19,10 +19,10 @@ await fileNeedsOneServer('it changes the seal in place');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-test-'));
 const [data, hostData, keyCopy] = [join(folder, 'data'), join(folder, 'host'), join(folder, 'key')];
-const [listen, admin] = [await freeAddress(), await freeAddress()];
+const [listen, api, admin] = [await freeAddress(), await freeAddress(), await freeAddress()];
 const bootHost = () => startKeyHost({ data: hostData, listen });
 const args = ['--key-host', listen, '--key-host-key', keyCopy, '--admin-listen', admin];
-const bootServer = () => startServer({ data, args });
+const bootServer = () => startServer({ data, args, listen: api });
 let host = await bootHost();
 const hosts = [host];
 copyFileSync(host.keyFile, keyCopy);
@@ -89,6 +89,7 @@ test('while the key host is down, calls can be retried and one alert names it; t
       problems.filter((line) => /KeyHost|Engine|Sealed|Journal/.test(line)),
       ['lockholm_problem{kind="KeyHostUnavailable"} 1'],
     );
+    assert.match(await run(data, 'show'), /state +The key host \S+ is not listening/);
     assert.match(server.logged(), /The key host \S+ is not listening: start `lockholm key host` there/);
   });
   await nothingIsLost();

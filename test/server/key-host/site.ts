@@ -58,6 +58,7 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
   };
   return {
     path: file.path,
+    load: file.load,
     address,
     key,
     events,
