@@ -73,6 +73,15 @@ groups:
           summary: The disk under the database or the audit log is full.
           description: Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, and
             nothing that it acknowledged is lost.
+      - alert: LockholmKeyHostUnavailable
+        expr: lockholm_problem{kind="KeyHostUnavailable"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The key host is unreachable or sealed, so keys cannot be used.
+          description: "`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key
+            host is back. If it is sealed, its custodians run `lockholm seal unseal` there."
       - alert: LockholmEngineUnavailable
         expr: lockholm_problem{kind="EngineUnavailable"} == 1
         for: 1m

@@ -66,6 +66,9 @@ settings:
   - seal-command
   - seal-pkcs11
   - recovery-folder
+  - key-host
+  - key-host-key
+  - key-host-allow
   - sandbox
   - regions
   - log-level

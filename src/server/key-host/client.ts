@@ -26,7 +26,7 @@ import type {
   OpenKeyBackend,
   RunningEngines,
 } from '../supervisor/key-backend.ts';
-import { isNewServer } from '../supervisor/preflight.ts';
+import { roleOf } from '../supervisor/preflight.ts';
 import { type Connection, connect } from './connection.ts';
 import { KeyHostError, type Role, roles, type Status } from './messages.ts';
 import { connecting, refusing, sealed, unreachable, unreadableKey, withoutEngines } from './obstacles.ts';
@@ -155,7 +155,7 @@ export class KeyHostClient implements KeyBackend {
     });
   }
 
-  /** Every reply with a status passes through here, so that they are adopted in the order of their arrival. */
+  /** Every reply with a status passes through here, so that they are adopted in order of arrival. */
   async #adopt(reply: Promise<Status>): Promise<void> {
     const { seal, keysId, silent } = await reply;
     const state = onKeyHost(JSON.parse(seal), this.#options.address.host, this.#address);
@@ -246,7 +246,7 @@ export const openKeyHost: OpenKeyBackend = async (settings) =>
     address: assertDefined(settings.keyHost ?? undefined, 'key host'),
     data: settings.data,
     readKey: () => readPresharedKey(settings.keyHostKey, KEY_HOST),
-    role: () => (settings.store !== null ? 'node' : isNewServer(settings) ? 'new' : 'server'),
+    role: () => roleOf(settings),
   });
 
 /**

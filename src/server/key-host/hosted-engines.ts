@@ -2,7 +2,7 @@
  * A pair of engines on a key host, for one supervisor. Each lane has at most one socket pair: a request for
  * another closes the last, so that a client cannot accumulate connections or tickets.
  */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/wire/process-log.ts';
 import { type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
@@ -24,8 +24,6 @@ interface LaneState {
   identity?: string | undefined;
   isSilent?: boolean;
 }
-
-const TICKET_BYTES = 16;
 
 export class HostedEngines {
   readonly #engines: RunningEngines;
@@ -80,7 +78,7 @@ export class HostedEngines {
       socket.destroy();
       return;
     }
-    const ticket = randomBytes(TICKET_BYTES).toString('hex');
+    const ticket = randomUUID();
     state.socket?.destroy();
     state.socket = socket.on('error', () => socket.destroy());
     state.identity = laneIdentity(ticket);

@@ -91,7 +91,7 @@ async function claimDataFolder({ data, keyHost }: Settings, closing: AsyncDispos
 
 async function loadSeal(settings: Settings, read: () => Settings): Promise<HostedSeal> {
   const { seal, keyHostKey } = settings;
-  // The seal is created before the key. So if the key exists, a missing seal was lost, and must not be replaced.
+  // The seal is created first. So if the key exists, a missing seal was lost, and must not be replaced.
   if (!existsSync(seal) && !existsSync(keyHostKey)) await createSeal(settings, 'key-host');
   // As on a node, a changed seal takes effect only if the operator installs it.
   rmSync(nextSealPath(seal), { force: true });

@@ -61,6 +61,10 @@ async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> 
 export const isNewServer = ({ store, data }: Settings): boolean =>
   store === null && !holdsData(data) && !isReplacing(data);
 
+/** Returns how the seal is about to be used, which a key host cannot see for itself. */
+export const roleOf = (settings: Settings): 'new' | 'server' | 'node' =>
+  settings.store !== null ? 'node' : isNewServer(settings) ? 'new' : 'server';
+
 /**
  * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open
  * the data.

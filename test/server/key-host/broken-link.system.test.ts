@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { test } from 'node:test';
-import { callOperator } from '../../../src/cli/operator-client.ts';
 import { FrameParser } from '../../../src/base/wire/frames.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
 import { messages } from '../../../src/keys/engine/protocol/messages.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
@@ -25,7 +25,10 @@ const ENGINE_CALLS = ['beginSealRotation', 'loadDomain', 'authenticateRows', 're
  * of the rotation. Returns the breaks that are still to come.
  */
 function breakAtEveryStep(host: Host): ReadonlySet<string> {
-  const due = new Set([...SEAL_CALLS.flatMap((call) => [`before ${call}`, `after ${call}`]), ...ENGINE_CALLS]);
+  const due = new Set([
+    ...SEAL_CALLS.flatMap((call) => [`before ${call}`, `after ${call}`]),
+    ...ENGINE_CALLS,
+  ]);
   const breakAt = (step: string): boolean => {
     if (!due.delete(step)) return false;
     host.breakLinks();

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { test } from 'node:test';
+import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { Writer } from '../../../src/base/wire/codec.ts';
 import { writeFrame } from '../../../src/base/wire/frames.ts';
 import { connectToHost, HSM_HOST, KEY_HOST } from '../../../src/keys/hsm-host/preshared-key.ts';
@@ -22,8 +23,8 @@ import {
   MAX_ENGINE_PAIRS,
 } from '../../../src/server/key-host/messages.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
+import { frontPlan } from '../../../src/server/supervisor/front-sandbox.ts';
 import type { KeyBackend } from '../../../src/server/supervisor/key-backend.ts';
-import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { type Host, LOOPBACK, startHost, until } from './site.ts';
 
@@ -78,7 +79,10 @@ test('requests are encoded as the vectors say', () => {
   assert.equal(frames.length, 4);
   for (const { message, request, frame: expected } of frames) {
     const { code, request: form } = keyHostMessages[message];
-    assert.equal(frame(code, (writer) => form.write(writer as never, request as never)).toString('hex'), expected);
+    assert.equal(
+      frame(code, (writer) => form.write(writer as never, request as never)).toString('hex'),
+      expected,
+    );
   }
 });
 
@@ -86,7 +90,10 @@ test('a wrong key, version or address gives one sentence that says what to do', 
   using host = await startHost();
   const refusal = (options: Parameters<Host['connect']>[0], sentence: RegExp) =>
     assert.rejects(host.connect(options), { message: sentence });
-  await refusal({ readKey: async () => randomBytes(32) }, /^The key host \S+ has another pre-shared key: copy/);
+  await refusal(
+    { readKey: async () => randomBytes(32) },
+    /^The key host \S+ has another pre-shared key: copy/,
+  );
 
   for (const kind of [{ ...KEY_HOST, version: 2 }, HSM_HOST]) {
     const other = new PskListener({ kind, keyOf: () => host.key, accept: () => assert.fail(), log() {} });
@@ -167,7 +174,8 @@ test('a ticket opens one lane once, and the next ticket or the end of the sessio
   const lane = await link.openLane(first);
   lane.write('echo');
   assert.equal(String(await once(lane.resume(), 'data')), 'echo');
-  for (const refused of [stale, first, '']) await openRaw(host, laneIdentity(refused)).then(closed, () => undefined);
+  for (const refused of [stale, first, ''])
+    await openRaw(host, laneIdentity(refused)).then(closed, () => undefined);
 
   const replaced = closed(lane);
   const next = closed(await openRaw(host, laneIdentity(await ticket())));
@@ -245,7 +253,10 @@ test('the key host of nodes writes a change to next-seal, and keeps its seal', a
   const before = readFileSync(host.path);
   const [node] = [await host.connect({ role: () => 'node' }), await host.connect({ role: () => 'node' })];
   const { Next, Generation } = await rotate(host, node);
-  assert.deepEqual([Next?.Path, Next?.Generation, Generation], [`127.0.0.1:${nextSealPath(host.path)}`, 2, 1]);
+  assert.deepEqual(
+    [Next?.Path, Next?.Generation, Generation],
+    [`127.0.0.1:${nextSealPath(host.path)}`, 2, 1],
+  );
   assert.deepEqual(readFileSync(host.path), before);
 });
 
@@ -273,4 +284,11 @@ test('a server with a key host refuses to be given a seal', () => {
       () => loadSettings({ flags: { keyHost: 'keys:1', ...flags }, env: {}, cwd: '/' }),
       /key-host cannot be combined with seal/,
     );
+});
+
+test('the sandbox of the front treats the pre-shared key as it does a seal', () => {
+  const flags = { keyHost: 'keys:1', keyHostKey: '/etc/lockholm/key' };
+  const { secrets, needs } = frontPlan(loadSettings({ flags, env: {}, cwd: '/' }));
+  assert.ok(secrets.includes(flags.keyHostKey));
+  assert.ok(needs.every(({ path }) => path !== flags.keyHostKey));
 });

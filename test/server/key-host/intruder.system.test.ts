@@ -62,7 +62,9 @@ test('on a default server, root finds every secret', { skip: unseen }, async (t)
   assert.deepEqual(findSecrets(secrets, machineOf(server)), ALL_SECRETS);
 });
 
-test('with a key host, root finds no secret, and signs only until it is cut off', { skip: unseen }, async (t) => {
+test('with a key host, root finds no secret, and signs only until it is cut off', {
+  skip: unseen,
+}, async (t) => {
   await using closing = new AsyncDisposableStack();
   const host = closing.adopt(await startKeyHost(), async (open) => void (await open.stop()));
   const server = closing.adopt(await startServer({ args: host.serverArgs }), async (open) => {
@@ -75,7 +77,12 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
 
   const psk = await readPresharedKey(host.keyCopy, KEY_HOST);
   const address = { host: '127.0.0.1', port: Number(host.address.split(':')[1]) };
-  const keys = new KeyHostClient({ address, data: server.data, readKey: async () => psk, role: () => 'server' });
+  const keys = new KeyHostClient({
+    address,
+    data: server.data,
+    readKey: async () => psk,
+    role: () => 'server',
+  });
   closing.defer(() => keys.close());
   await keys.connected();
   /** Every byte that the intruder's engines send. */
@@ -99,11 +106,16 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
     await engine.call('loadDomain', { blob });
     const key = Buffer.from((await engine.call('publicKey', signer)).publicKey);
     const { signature } = await engine.call('sign', forgery);
-    assert.ok(verify('sha256', forgery.message, createPublicKey({ key, format: 'der', type: 'spki' }), signature));
+    assert.ok(
+      verify('sha256', forgery.message, createPublicKey({ key, format: 'der', type: 'spki' }), signature),
+    );
   });
 
   await t.test('it cannot make itself a custodian, or have a token opened as another kind', async () => {
-    await assert.rejects(keys.call({ call: 'prepare', change: 'add', slot: twoOfThree }), /No command has permitted/);
+    await assert.rejects(
+      keys.call({ call: 'prepare', change: 'add', slot: twoOfThree }),
+      /No command has permitted/,
+    );
     for (const { facts, token } of tokens)
       for (const kind of tokenKinds) {
         const binding = encodeBinding({ ...facts, kind });

@@ -46,7 +46,9 @@ export async function readDatabase(data: string) {
   for await (const { id, value } of scanAll(rows, s3RootTable, ''))
     add('S3 root', s3RootBinding(accountOfRoot(id), value), value.token);
   using db = new DatabaseSync(storePath(data), { readOnly: true });
-  const row = db.prepare(`SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = 'domain'`).get();
+  const row = db
+    .prepare(`SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = 'domain'`)
+    .get();
   return { blob: decodeState(row as unknown as Row).blob, tokens };
 }
 
@@ -93,7 +95,8 @@ export function* memoryOf(root: number): Generator<Buffer> {
     for (const mapping of readFileSync(`/proc/${pid}/smaps`, 'latin1').split(/\n(?=[0-9a-f]+-)/)) {
       const [, start, end] = /^([0-9a-f]+)-([0-9a-f]+) rw/.exec(mapping) ?? [];
       const isUntouched = /^Rss: +0 kB/m.test(mapping) && /^Swap: +0 kB/m.test(mapping);
-      if (start !== undefined && !isUntouched) yield* readRange(memory, BigInt(`0x${start}`), BigInt(`0x${end}`));
+      if (start !== undefined && !isUntouched)
+        yield* readRange(memory, BigInt(`0x${start}`), BigInt(`0x${end}`));
     }
     closeSync(memory);
   }

@@ -45,7 +45,7 @@ export interface SealHeader {
   readonly generation: number;
   /** When the last rotation was completed. */
   readonly rotated?: number;
-  /** The first generation whose root key was created on a key host. A server that writes the seal drops it. */
+  /** The first generation whose root key was created on a key host. A server's write drops it. */
   readonly keyHostSince?: number;
   readonly slots: readonly Slot[];
   /** A copy of the seal that has such a slot still opens the root key of that generation. */
