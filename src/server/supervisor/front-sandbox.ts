@@ -23,12 +23,19 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
     ...besideFiles.map((folder) => join(folder, basename(seal))),
     ...[data, recoveryFolder ?? data].map((folder) => join(folder, 'seal')),
   ];
+  // With the pre-shared key, the front could fetch the host secrets of HSMs from the key host.
+  const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
   return {
     needs,
-    // With the pre-shared key, the front could fetch the host secrets of HSMs from the key host.
-    secrets: [...new Set([keyHost === null ? seal : keyHostKey, ...copies])],
+    secrets: [...new Set([...own, ...copies])],
     // Without a settings file, a reload reads one that appears in the working folder.
-    trusted: [resolve(settingsFile ?? 'lockholm.yaml'), programFile('main'), process.execPath, ...profile()],
+    trusted: [
+      resolve(settingsFile ?? 'lockholm.yaml'),
+      programFile('main'),
+      process.execPath,
+      ...profile(),
+      ...savedClusters(),
+    ],
   };
 }
 
@@ -39,6 +46,12 @@ function profile(): readonly string[] {
   } catch {
     return [];
   }
+}
+
+/** A saved profile names an HSM and the file whose content commands send to it as a password. */
+function savedClusters(): readonly string[] {
+  const { XDG_STATE_HOME: state } = process.env;
+  return state ? [resolve(state, 'lockholm', 'clusters')] : [];
 }
 
 /** The volume host has a part of the front's rights, so the front's measurement covers it too. */

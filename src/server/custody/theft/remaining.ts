@@ -11,8 +11,9 @@ import type { AccountId } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { bucketName } from '../../../custody/names.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { type Disk, listDisks } from '../../services/ec2/index.ts';
 import {
   arnOf,
@@ -21,25 +22,37 @@ import {
   keyStoreTable,
   keyTable,
   regionsOf,
+  usableMaterialId,
 } from '../../services/kms/index.ts';
 import { canRotateAway, findOutsideRights } from '../../services/lockholm/index.ts';
+import { exposureOf, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
-import type { Disks } from '../collect/disks.ts';
-import { type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
+import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { contentsOf } from '../collect/objects.ts';
-import { SECURE_ACCOUNT, type Stolen } from '../collect/stolen.ts';
+import type { Stolen, TheftParts } from '../collect/stolen.ts';
+import { transferredKeys } from '../subjects/hsm-subjects.ts';
+import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
+import { securingSteps } from './securing.ts';
 
-export interface Scope {
-  readonly rows: Rows;
-  readonly disks: Disks;
-  readonly stolen: Stolen;
+export interface Scope extends TheftParts {
   readonly account: AccountId;
   /** If it is set, only these keys, buckets, volumes and clusters are examined. */
   readonly only?: readonly string[];
 }
 
-const finders = [accessKeys, rights, proxyCredentials, keyStores, kmsKeys, buckets, volumes, clusters];
+const finders = [
+  credentialsFile,
+  accessKeys,
+  rights,
+  proxyCredentials,
+  keyStores,
+  kmsKeys,
+  buckets,
+  volumes,
+  clusters,
+  hsmKeys,
+];
 
 export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
@@ -49,8 +62,20 @@ export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]>
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
 
-async function* accessKeys({ stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  const Steps = [SECURE_ACCOUNT];
+async function* credentialsFile({ rows, accessKeysInFolder, account }: Scope): AsyncGenerator<TheftItem> {
+  const keys = await Array.fromAsync(accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
+  if (keys.some((key) => key?.value.account === account && key.value.status === 'Active'))
+    yield {
+      Kind: 'access-key',
+      Name: 'credentials file',
+      Why: 'It is in the server’s data folder, so a thief who gets the files can act in the account.',
+      Steps: MOVE_CREDENTIALS,
+    };
+}
+
+async function* accessKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { stolen, account } = scope;
+  const Steps = await securingSteps(scope, account);
   if (!stolen.isSecured(account))
     yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
   for (const { id, value } of stolen.accessKeys) {
@@ -70,31 +95,38 @@ async function* proxyCredentials({ rows, stolen, account }: Scope): AsyncGenerat
   for (const proxy of await listProxies(rows)) {
     if (proxy.account !== account) continue;
     const { name, region } = proxy;
-    for (const { accessKeyId, created } of proxy.credentials)
-      if (created < stolen.accessEnded(account))
-        yield {
-          Kind: 'access-key',
-          Name: accessKeyId,
-          Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
-          Steps: [
-            sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`,
-            sh`lockholm xks rotate ${name} --region ${region}`,
-          ],
-        };
+    const suspects = proxy.credentials.filter(({ created }) => created < stolen.accessEnded(account));
+    const Steps = [
+      ...suspects.map(({ accessKeyId }) => sh`lockholm xks revoke ${name} ${accessKeyId} --region ${region}`),
+      sh`lockholm xks rotate ${name} --region ${region}`,
+    ];
+    for (const { accessKeyId } of suspects)
+      yield {
+        Kind: 'access-key',
+        Name: accessKeyId,
+        Why: `The thief may have this credential of ${proxyArn(proxy)}.`,
+        Steps,
+      };
   }
 }
 
 async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
-  for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`))
-    if (holdsCredential(store) && store.credential.since < stolen.before)
-      yield {
-        Kind: 'key-store',
-        Name: store.id,
-        Why: 'The thief has the password with which the server logs in to its HSMs.',
-        Steps: ['disconnect', 'connect'].map(
-          (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
-        ),
-      };
+  for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`)) {
+    if (!holdsCredential(store) || store.credential.since >= stolen.before) continue;
+    const quorum = (await rows.get(clusterTable, `${account}/${store.region}/${store.clusterId}`))?.value
+      .quorum;
+    const approval = quorum
+      ? `, which needs the approval of ${quorum.size} HSM administrators: have them ready`
+      : '';
+    yield {
+      Kind: 'key-store',
+      Name: store.id,
+      Why: `The thief has the password with which the server logs in to its HSMs. Its keys cannot be used until it is connected again${approval}.`,
+      Steps: ['disconnect', 'connect'].map(
+        (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
+      ),
+    };
+  }
 }
 
 /** A key that is not enabled protects nothing new. It returns to the list if it is enabled again. */
@@ -104,13 +136,30 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
     await yieldIfDue();
     const Name = arnOf(key);
     if (key.state !== 'Enabled' || !isAsked(scope, Name)) continue;
-    if (!hasStolenCurrentMaterial(stolen, await kmsKeyHistory(rows, key))) continue;
-    yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    const history = await kmsKeyHistory(rows, key);
+    if (await hasStolenCurrentMaterial(stolen, history))
+      yield { Kind: 'key', Name, ...keyRemedy(stolen, key) };
+    else if (await usesStolenMaterial(scope, key, history))
+      yield {
+        Kind: 'key',
+        Name,
+        Why: 'It uses stolen material until the backup has its new material.',
+        Steps: ['Wait for the backup. The operator can see what delays it with lockholm status.'],
+      };
   }
 }
 
+async function usesStolenMaterial(
+  scope: Scope,
+  key: KeyRecord,
+  history: KeyHistory | undefined,
+): Promise<boolean> {
+  if (key.materials.length < 2) return false;
+  return scope.stolen.hasMaterialOf(history, usableMaterialId(key, { has: scope.isMaterialWithheld }));
+}
+
 /** The row of a key in HSMs lists no material, and such a key has only one. */
-function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): boolean {
+async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): Promise<boolean> {
   const current = key?.record?.materials.find(({ state }) => state === 'CURRENT') ?? key?.materials.at(-1);
   return current !== undefined && stolen.hasMaterialOf(key, current.id);
 }
@@ -141,29 +190,40 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
     const keys: KeyHistory[] = [];
     for (const { key: name, material } of (await contentsOf(rows, bucket.id))?.under ?? []) {
       const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
-      if (key !== undefined && stolen.hasMaterialOf(key, material)) keys.push(key);
+      if (key !== undefined && (await stolen.hasMaterialOf(key, material))) keys.push(key);
     }
-    if (keys.length === 0) continue;
-    const flags = keys.some((key) => needsOtherKey(stolen, key)) ? ['--key', 'NEW_KEY'] : [];
+    if (keys.length === 0 && !(await hasStolenUpload(scope, bucket.id))) continue;
+    const needs = await Array.fromAsync(keys, (key) => needsOtherKey(stolen, key));
+    const flags = needs.includes(true) ? ['--key', 'NEW_KEY'] : [];
     yield {
       Kind: 'bucket',
       Name,
-      Why: 'It has objects or unfinished uploads under stolen material.',
+      Why: 'It has objects or unfinished uploads whose keys the thief may have.',
       Steps: [sh`lockholm key rekey ${[Name, ...flags]} --region ${bucket.value.region}`],
     };
   }
 }
 
-const needsOtherKey = (stolen: Stolen, key: KeyHistory): boolean =>
+async function hasStolenUpload({ rows, stolen, account }: Scope, bucket: string): Promise<boolean> {
+  for await (const { value } of scanAll(rows, uploadTable, `${bucket}/`)) {
+    const { since, accounts } = exposureOf(value, account);
+    if (accounts.filter(stolen.isKnown).some((id) => since < stolen.accessEnded(id))) return true;
+  }
+  return false;
+}
+
+const needsOtherKey = async (stolen: Stolen, key: KeyHistory): Promise<boolean> =>
   key.record?.manager === 'CUSTOMER' &&
-  hasStolenCurrentMaterial(stolen, key) &&
+  (await hasStolenCurrentMaterial(stolen, key)) &&
   !canRotateAway(stolen.theft, key.record);
 
 async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
   const { rows, disks, stolen, account } = scope;
   for (const disk of await listDisks(rows, `${account}/`)) {
     await yieldIfDue();
-    if (!isAsked(scope, disk.arn) || !(await stolen.hasDisk(rows, disks, disk))) continue;
+    if (!isAsked(scope, disk.arn)) continue;
+    // Even a new one counts if it is not encrypted, because the thief may have turned off the default.
+    if (disk.dataKey && !(await stolen.hasDisk(rows, disks, disk))) continue;
     const Why = disk.dataKey
       ? 'The thief may have its data key, which a copy under the same KMS key keeps.'
       : 'It is not encrypted.';
@@ -195,15 +255,44 @@ function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk):
 }
 
 async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
-  for (const { id, account, region, state } of scope.stolen.clusters)
+  for (const { id, account, region, state, created } of scope.stolen.clusters)
     if (account === scope.account && state !== 'DELETED' && isAsked(scope, id))
       yield {
         Kind: 'hsm-cluster',
         Name: id,
-        Why: 'The stolen seal opens its files, with the keys that are created later.',
+        Why:
+          created < scope.stolen.before
+            ? 'The stolen seal opens its files, with the keys that are created later.'
+            : 'The thief may have created it, or can open the cluster that it was restored from.',
         Steps: [
           'Create a new cluster, not from a backup. Move the data to new keys there, and delete the HSMs of this one.',
           sh`aws cloudhsmv2 delete-cluster --region ${region} --cluster-id ${id}`,
         ],
       };
+}
+
+/**
+ * Lists the originals of keys that were exported to KMS, in clusters that are not listed as a whole. HSMs do
+ * not report the deletion of a user's key, so these stay on the list until their cluster is deleted.
+ */
+async function* hsmKeys(scope: Scope): AsyncGenerator<TheftItem> {
+  const { rows, stolen, account } = scope;
+  for await (const { value: cluster } of scanAll(rows, clusterTable, `${account}/`)) {
+    if (cluster.state === 'DELETED' || stolen.clusters.some(({ id }) => id === cluster.id)) continue;
+    for (const transferred of await transferredKeys(rows, cluster)) {
+      await yieldIfDue();
+      const key = hsmKeyHistory(cluster, transferred);
+      if (!isAsked(scope, key.nameInFacts) || !(await hasStolenCurrentMaterial(stolen, key))) continue;
+      const filter = `key-reference=0x${transferred.handle}`;
+      yield {
+        Kind: 'hsm-key',
+        Name: key.nameInFacts,
+        Why: 'The thief has its material, because it was exported to KMS. It stays listed after its deletion, which the server cannot see.',
+        Steps: [
+          'Generate a new key in the HSMs, and move the data and users of this one and its copies there. Withdraw any public key of this one.',
+          sh`lockholm hsm key delete --cluster-id ${cluster.id} --filter ${filter} --user OWNER`,
+        ],
+      };
+    }
+  }
 }

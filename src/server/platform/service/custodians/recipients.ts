@@ -14,6 +14,11 @@ export const NOTICE_DAYS = 7;
 
 export interface RootRecipient {
   readonly recipient?: string;
+  /**
+   * The latest announced recipient to which the account did not object in time, or else that of the account's
+   * creation. It is absent before the first announcement, and in rows of version 0.3.0.
+   */
+  readonly confirmed?: string;
   /** A quorum's replacement. It applies from `effective`, in milliseconds since the epoch. */
   readonly announced?: { readonly recipient: string; readonly effective: number };
 }
@@ -34,7 +39,7 @@ export const recipientTable = defineTable<RootRecipient>({
 /** Returns the record as it applies at `time`: an announcement that is due has become the recipient. */
 export const recipientAt = (record: RootRecipient | undefined, time: number): RootRecipient =>
   record?.announced !== undefined && record.announced.effective <= time
-    ? { recipient: record.announced.recipient }
+    ? { recipient: record.announced.recipient, confirmed: record.announced.recipient }
     : (record ?? {});
 
 export const ageRecipient = { type: 'string', max: 2048, pattern: 'age1[a-z0-9]+' } as const;
@@ -46,21 +51,33 @@ export async function requireRecipient(text: string): Promise<void> {
 }
 
 /**
- * Returns the account's recipient at `time`, if custodians have approved it. Any access key of the account
- * can set another one, so after a theft only this one is known to be the owner's.
+ * Returns the account's recipient at `time`, if it is the last that custodians gave it. Any access key of the
+ * account can set another one, so after a theft only this one is known to be the owner's.
  */
 export async function findConfirmedRecipient(
   rows: Rows,
   account: AccountId,
   time: number,
 ): Promise<string | undefined> {
-  const { recipient } = recipientAt((await rows.get(recipientTable, account))?.value, time);
-  // An announcement counts only after the time in which the account could object to it.
-  const isConfirmed = (await listActions(rows, account)).some(
-    ({ statement: { operation, input }, time: approved }) =>
-      input.Recipient === recipient &&
-      (operation === 'CreateAccount' ||
-        (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time)),
-  );
-  return isConfirmed ? recipient : undefined;
+  const record = recipientAt((await rows.get(recipientTable, account))?.value, time);
+  const confirmed = record.confirmed ?? (await findFirstRecipient(rows, account, time));
+  return record.recipient === confirmed ? confirmed : undefined;
+}
+
+/**
+ * Returns the recipient of the account's creation, unless an announcement may have replaced it by `time`.
+ * Version 0.3.0 did not record whether an announcement took effect, or the account objected.
+ */
+export async function findFirstRecipient(
+  rows: Rows,
+  account: AccountId,
+  time: number,
+): Promise<string | undefined> {
+  const latest = (await listActions(rows, account)).findLast(
+    ({ statement: { operation }, time: approved }) =>
+      operation === 'CreateAccount' ||
+      (operation === 'AnnounceRootRecipient' && approved + NOTICE_DAYS * DAY_MS <= time),
+  )?.statement;
+  const recipient = latest?.operation === 'CreateAccount' ? latest.input.Recipient : undefined;
+  return typeof recipient === 'string' ? recipient : undefined;
 }

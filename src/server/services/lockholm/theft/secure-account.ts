@@ -14,17 +14,20 @@ import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable, newRootAccessKey } from '../../../platform/auth/access-keys.ts';
 import { accountTable, listAccounts } from '../../../platform/auth/accounts.ts';
 import { userTable } from '../../../platform/auth/directory/entity.ts';
+import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../../platform/auth/root-key-steps.ts';
 import {
   accessEnded,
   findStolenAccessKeys,
   getTheft,
   isRecoveryKey,
+  stolenBefore,
   type Theft,
 } from '../../../platform/auth/theft.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { findConfirmedRecipient } from '../../../platform/service/custodians/recipients.ts';
+import { getRules } from '../../../platform/service/custodians/rules.ts';
 import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
@@ -51,6 +54,19 @@ async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
   return { theft, key, stored, isSecured: Number.isFinite(accessEnded(theft, stored.value)) };
 }
 
+async function noConfirmedRecipient(rows: Rows, account: AccountId): Promise<ServiceError> {
+  if ((await getRules(rows)) !== undefined)
+    return validationError(
+      'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
+        'If you had one, set it again with lockholm account recipient. Otherwise ask the custodians for lockholm account announce-recipient.',
+    );
+  const [join, secure] = secureWithIssuedKeyCommands(account);
+  return validationError(
+    'The thief has this access key too, and the account has no recipient to which a new one could be encrypted. ' +
+      `Ask the operator to run "${issueRootKeyCommand(account)}" and to give you the file. Then run "${join}" and "${secure}".`,
+  );
+}
+
 export const createRecoveryKey = operation('CreateRecoveryKey', {
   on: noResource,
   accepts: 'all',
@@ -61,12 +77,7 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
     const { stored, isSecured } = await loadTheft(call, rows);
     if (isSecured) throw validationError('The account is secured already.');
     const recipient = await findConfirmedRecipient(rows, account, call.time);
-    if (recipient === undefined)
-      throw validationError(
-        'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
-          'If you had one, set it again with lockholm account recipient. Otherwise ask the operator to run ' +
-          `"lockholm account create-access-key ${account}", and repeat this command with the new key.`,
-      );
+    if (recipient === undefined) throw await noConfirmedRecipient(rows, account);
     const { accessKeyId, secret, change } = await newRootAccessKey(engine, clock, account, 'recovery');
     const EncryptedSecret = await encryptToRecipient(recipient, secret);
     call.record.responseElements = { accessKeyId, recipient };
@@ -77,8 +88,8 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 
 /**
  * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
- * Calls that were under way may still add something. So the account counts as secured only after a further
- * call, which finds no stolen key, and the same rights that its owner has read.
+ * From then on only the owner can change the account (platform/auth/shut-out.ts). It counts as secured after
+ * a further call, which finds no stolen key, and the same rights that its owner has read.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
@@ -100,7 +111,8 @@ export const secureAccount = operation('SecureAccount', {
     const RightsDigest = digestOfRights(rights);
     const partners = await findStolenPartners(rows, theft, rights);
     const isShutOut = stolenKeys.length === 0 && partners.every((id) => id === undefined);
-    const isConfirmed = !wasSecured && isShutOut && KeepRights === RightsDigest;
+    const hasBegun = (stored.value.sessionsSince ?? 0) >= stolenBefore(theft);
+    const isConfirmed = !wasSecured && hasBegun && isShutOut && KeepRights === RightsDigest;
     const output = {
       IsSecured: wasSecured || isConfirmed,
       Deactivated: await Array.fromAsync(stolenKeys, (each) => describeKey(rows, each)),
@@ -126,14 +138,17 @@ export const secureAccount = operation('SecureAccount', {
 });
 
 /**
- * Returns, for each right, an admitted account that still has a stolen access key. Through it the thief could
- * add new credentials after this account counts as secured. The other account need not be secured itself,
- * because two accounts that admit each other would then wait for ever.
+ * Returns, for each right, an admitted account in which the thief can act. Through it the thief could add new
+ * credentials after this account counts as secured. The lack of a stolen access key there proves nothing,
+ * because the thief may have a session or a role.
  */
 async function findStolenPartners(rows: Rows, theft: Theft, rights: readonly OutsideRight[]) {
   if (rights.length === 0) return [];
-  const keys = await findStolenAccessKeys(rows, theft, await listAccounts(rows));
-  const stolen = new Set<string | undefined>(keys.map(({ value }) => value.account));
+  const all = await listAccounts(rows);
+  const stolen = new Set<string | undefined>([
+    ...all.flatMap((each) => (Number.isFinite(accessEnded(theft, each)) ? [] : each.id)),
+    ...(await findStolenAccessKeys(rows, theft, all)).map(({ value }) => value.account),
+  ]);
   return Array.fromAsync(rights, async ({ admits = [] }) => {
     const accounts = await Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal));
     return accounts.find((id) => stolen.has(id));
@@ -142,7 +157,7 @@ async function findStolenPartners(rows: Rows, theft: Theft, rights: readonly Out
 
 function describeRight({ Name, Why, Steps }: OutsideRight, stolenPartner: string | undefined): TheftItem {
   if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
-  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has run lockholm account secure, because the thief has its access keys.`;
+  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the thief can act there. If you cannot wait, remove it and add it again afterwards.`;
   return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
 }
 
