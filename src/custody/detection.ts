@@ -3,6 +3,7 @@ import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
 import { TENANT } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
+import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
 /**
@@ -16,6 +17,10 @@ const loggedRules = new Set<number>([
   ruleNumbers.orderDisclosedContent,
 ]);
 
+/** A key host keeps no log of uses. */
+const isLogged = ({ rule, facts }: Clause): boolean =>
+  loggedRules.has(rule) && !facts.some((fact) => fact.fact === 'accepts' && fact.credential === KEY_HOST_KEY);
+
 export type DetectionOf = (coalition: Coalition, question: Question) => NoticedBy;
 
 /**
@@ -25,10 +30,10 @@ export type DetectionOf = (coalition: Coalition, question: Question) => NoticedB
  * operator's log.
  */
 export function createDetection(judged: Judged, clauses: readonly Clause[]): DetectionOf {
-  const unlogged = clauses.filter(({ rule }) => !loggedRules.has(rule));
+  const unlogged = clauses.filter((clause) => !isLogged(clause));
   const independent = independentProcesses(judged);
   const inOperatorsLog = clauses.filter(
-    (clause) => !loggedRules.has(clause.rule) || !isLoggedIndependently(clause, independent),
+    (clause) => !isLogged(clause) || !isLoggedIndependently(clause, independent),
   );
   const byNobody = judged.solve(unlogged);
   const byOperator = judged.solve(inOperatorsLog);

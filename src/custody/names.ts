@@ -33,6 +33,15 @@ export const sealAtName = (host: string): string => `seal:${host}`;
 /** The place where the seal of a remote HSM host is stored. */
 export const sealPlaceAt = (host: string): string => `${sealAtName(host)} file`;
 export const domainKeyName = (id: number): string => `domain-key:${id}`;
+export const isDomainKey = (secret: string): boolean => secret.startsWith('domain-key:');
+/** The role of the process `engine` on a key host. */
+export const KEY_HOST = 'key-host';
+/** The files of a key host. */
+export const keyHostName = (host: string): string => `${KEY_HOST}:${host}`;
+/** The pre-shared key of a key host and its servers. */
+export const KEY_HOST_KEY = 'key-host-key';
+/** The place of what a server's machine may have kept from the time when it had the root key. */
+export const BEFORE_KEY_HOST = 'before-key-host';
 /** The keys from which the secrets of all STS sessions are derived. */
 export const SESSION_KEY = 'session-key';
 /** The key of one of the subject's objects, which opens it without any key material. */

@@ -7,6 +7,7 @@ import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import type { EnsureAccount } from '../operator/accounts/ensure-account.ts';
 import { ensureAccount } from '../operator/accounts/ensure-account.ts';
+import { observeSeal } from '../operator/custody/key-hosts.ts';
 import { recordDeclarations } from '../operator/custody/record-declarations.ts';
 import { devProtocol } from '../operator/dev/protocol.ts';
 import { applyInitFile } from '../operator/init/start.ts';
@@ -24,6 +25,7 @@ import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
+import { recordKeyHosts } from '../custody/records/key-hosts.ts';
 import { lockholmService } from '../services/lockholm/index.ts';
 import { xksService } from '../services/xks/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
@@ -201,11 +203,12 @@ function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
     : new SigV4Verifier(parts, policies);
 }
 
-/** Journals the declared facts, and the settings that wait for the custodians. */
+/** Records where the seal is. Journals the declared facts, and the settings that wait for the custodians. */
 async function recordSettings(front: ServingFront, region: Region): Promise<void> {
   const { live, rows, events, sharedSettings } = front;
   await retryConflicts(async () => {
     await sharedSettings.load();
+    await recordKeyHosts(rows, await observeSeal(front));
     await recordDeclarations({ ...events, rows, region }, live.current.facts, sharedSettings.unchanged);
   });
   await front.custodians.recordHeldBack();

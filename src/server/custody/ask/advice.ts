@@ -30,6 +30,7 @@ import {
   remediesInPlace,
   requireQuorum,
   type Situation,
+  useKeyHost,
 } from './remedies.ts';
 
 export interface Advice {
@@ -82,7 +83,8 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   const cuts = isYours ? [] : await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
   // A quorum changes only who can take the key.
   const quorum = level === 'for-ever' ? requireQuorum(request) : [];
-  const inPlace = [...quorum, ...(isYours ? [] : remediesInPlace(request)), ...cuts];
+  const keyHost = level === 'for-ever' && suitsKeyHost(asked) ? useKeyHost(request) : [];
+  const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediesInPlace(request)), ...cuts];
   // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
@@ -115,6 +117,12 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     };
   }
   return undefined;
+}
+
+/** A key host is the advice against an intruder. Against a thief, a seal that needs people is better. */
+function suitsKeyHost({ actors, ladder, machine }: AdviceRequest): boolean {
+  const groups = machine.seal.isOnKeyHost ? ['intruder', 'thief'] : ['intruder'];
+  return actors.every((actor) => groups.includes(groupOfActor(ladder.judged, actor)));
 }
 
 /**

@@ -12,7 +12,7 @@ import type { AccessPeriod } from '../collect/exposures.ts';
 import type { Rating } from '../model/report.ts';
 import { pathOf, type Standing } from '../rate/ladder.ts';
 import { groupOfActor, nameOfActor } from '../rate/main-parties.ts';
-import { ratingOf } from '../rate/rating.ts';
+import { isThroughKeyHost, ratingOf } from '../rate/rating.ts';
 import { capitalize } from '../words/party-names.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 import type { Advice } from './advice.ts';
@@ -54,7 +54,8 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
   return advice && isTooLong ? { ...answer, next: 'Follow the listed steps.' } : answer;
 }
 
-function withoutAdvice({ level, through, judged, actor }: Standing): string {
+function withoutAdvice(standing: Standing): string {
+  const { level, through, judged, actor } = standing;
   if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
@@ -68,6 +69,8 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
   const isServed = judged.world.each('mem').some(({ process }) => process === VOLUME_HOST);
   if (isServed && isYes(level))
     return 'Only encryption in the guest would improve this. Reports cannot see it.';
+  if (isThroughKeyHost(standing) && ['intruder', 'thief'].includes(groupOfActor(judged, actor)))
+    return 'If it happens, end it on the key host with lockholm key cut-off.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }

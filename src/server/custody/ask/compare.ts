@@ -21,6 +21,7 @@ import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
 import { type Audience, audienceOf, describeWay } from '../suppose/way-words.ts';
 import { wayName, waySubject, ways } from '../suppose/ways.ts';
+import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
 import { collectEvidence } from './evidence.ts';
 
 const SUPPOSED = [
@@ -29,6 +30,8 @@ const SUPPOSED = [
   'Whoever has no declared law is under every law.',
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
+
+const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_ONLY_KEYS];
 
 export const toApiRating = ({ level, answer, how }: Rating): ApiRating => ({
   Level: level,
@@ -77,7 +80,7 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
       };
     }),
     Conclusion: conclusionOf(columns, audience),
-    Supposed: SUPPOSED,
+    Supposed: collector.machine.seal.isOnKeyHost ? [...SUPPOSED, ...WITH_KEY_HOST] : SUPPOSED,
     Warnings: collector.warnings,
   };
 }
@@ -95,7 +98,8 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
         const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
         // The last way does not remove the risk of a break-in, but moves it.
         const isMoved = wayIdValues[row] === 'own-server' && ['intruder', 'thief'].includes(actor.kind);
-        return isMoved && isYes(rating.level) ? { ...rating, how: 'on your own machine' } : rating;
+        const how = rating.level === 'for-now' ? `on your own machine, ${rating.how}` : 'on your own machine';
+        return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
       });
       columns.set(actor.id, { ...rateParty(ladder, actor, true), ratings });
     }

@@ -10,6 +10,7 @@ import type { Collected, Collector, FactsOfCopies } from '../collect/collector.t
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Evidence } from '../rate/ladder.ts';
+import { supposeKeyHost } from '../suppose/key-host.ts';
 import { factsOnOwnServer } from '../suppose/own-server.ts';
 import { factsWhileStopped } from '../suppose/stopped-server.ts';
 import {
@@ -36,7 +37,9 @@ export async function collectEvidence(
 ): Promise<CollectedEvidence> {
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const hsms = supposeHsms(sources.hsm, sources.now, stores);
-    const collector = shared.withHsms(subject.supposed?.hasQuorum ? supposeQuorum(hsms) : hsms);
+    const { machine, people } = shared.custodianContext;
+    const server = subject.supposed?.hasKeyHost ? shared.withMachine(supposeKeyHost(machine, people)) : shared;
+    const collector = server.withHsms(subject.supposed?.hasQuorum ? supposeQuorum(hsms) : hsms);
     const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);
       await sources.admit?.(each, collected);

@@ -6,7 +6,7 @@
 import type { Step } from '../../../custody/explain.ts';
 import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
 import type { Judged } from '../../../custody/judge.ts';
-import { credentialName, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../../../custody/names.ts';
+import { BEFORE_KEY_HOST, credentialName, KEY_HOST, KEY_HOST_KEY, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath, AccessStep } from '../collect/access-path.ts';
 
@@ -102,6 +102,7 @@ function processWords(judged: Judged, process: string): string {
   const all = judged.world.each('proc');
   const { role, host } = all.find((each) => each.process === process) ?? {};
   if (role === 'network') return 'the network, where calls are not encrypted';
+  if (role === KEY_HOST) return 'the key host';
   const isServer = all.some((each) => each.role === 'front' && each.host === host);
   const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
   const machine = isServer ? server : (other ?? server);
@@ -140,6 +141,7 @@ const secrets = new Map([
   ['kmsuser', 'the key store’s password'],
   ['device-pin', 'the device’s PIN'],
   ['volume-host-key', 'the volume host’s key'],
+  [KEY_HOST_KEY, 'the pre-shared key'],
 ]);
 
 /**
@@ -158,6 +160,8 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   ['database', 'the database'],
   ['seal-service', 'the machine that opens it'],
   ['seal', 'the seal’s file'],
+  [BEFORE_KEY_HOST, 'what the server may have kept from when it had the seal'],
+  [`${KEY_HOST}:`, 'the files of a key host'],
   ['settings-file', 'a file of the server’s settings'],
   [SECRETS_FOLDER, 'the saved secrets of the HSMs'],
   [SECRETS_COPY, 'a copy of the HSMs’ secrets'],

@@ -14,12 +14,13 @@
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
-import { COMMAND, credentialName, FRONT, SECRETS_FOLDER, SESSION_KEY } from '../../../custody/names.ts';
+import { COMMAND, credentialName, FRONT, KEY_HOST_KEY, SECRETS_FOLDER, SESSION_KEY } from '../../../custody/names.ts';
 import { isOnYourMachine } from '../../../custody/set-up-words.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
+import type { People } from '../collect/people.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { soleHolderAdvice } from '../model/assumptions.ts';
 import { trackedSecrets } from '../records/inventory.ts';
@@ -28,6 +29,7 @@ import { type Way, wayNamed, ways } from '../suppose/ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../suppose/what-if.ts';
 import { TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
+import { keyHostSteps } from './key-host-remedy.ts';
 import { quorumAdvice } from './quorum-advice.ts';
 import { closeSeal } from './seal-remedy.ts';
 
@@ -46,6 +48,7 @@ export interface Situation {
   /** The active access keys of the subject's account. */
   readonly credentials: readonly Credentials[];
   readonly machine: Machine;
+  readonly people: People;
   readonly audience: Audience;
 }
 
@@ -103,13 +106,15 @@ const deactivate = (id: string): string => sh`lockholm account access-key deacti
  * them in this order.
  */
 export function remediesInPlace(situation: Situation): readonly Remedy[] {
-  const { found, collected, credentials } = situation;
+  const { found, collected, credentials, machine } = situation;
   const { facts } = collected.facts;
   const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remedy[] => {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [moveCredentials(situation), closeSeal(situation.machine, facts), ...turnOnTls(facts)];
+  // No slot of the seal stops a thief who has the pre-shared key of a key host.
+  const seal = machine.seal.isOnKeyHost ? [] : [closeSeal(machine, facts)];
+  const byOperator = [moveCredentials(situation), ...seal, ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),
     ...(situation.audience.needsOperator ? byOperator.map(leaveToOperator) : byOperator),
@@ -170,6 +175,16 @@ export function requireQuorum({ collected }: Situation): readonly Remedy[] {
   return advice ? [{ ...advice, changeSubject }] : [];
 }
 
+/** Returns the remedy after which root on the server cannot take new material. Only the operator can follow it. */
+export function useKeyHost({ machine, people, audience }: Situation): readonly Remedy[] {
+  const advice = keyHostSteps(machine, people);
+  const changeSubject = (found: FoundSubject) => ({
+    ...found,
+    supposed: { ...found.supposed, hasKeyHost: true },
+  });
+  return advice.steps.length === 0 || audience.needsOperator ? [] : [{ ...advice, changeSubject }];
+}
+
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
   const saved = holdings
     .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
@@ -212,7 +227,7 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
   const keys = found.keys.filter(({ materials }) => materials.every(({ id }) => deleted.includes(id)));
   const isRestored = (fact: Fact) =>
     fact.fact === 'accepts' &&
-    fact.credential === COMMAND &&
+    [COMMAND, KEY_HOST_KEY].includes(fact.credential) &&
     keys.some(({ nameInFacts }) => nameInFacts === fact.key);
   return [
     {
@@ -280,7 +295,8 @@ const underNewKey =
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
     const willBeAttached = found.disk?.kind === 'volume';
     const disk = found.disk && { ...found.disk, supposed: 'replaced' as const, willBeAttached };
-    const supposed = found.supposed?.isOnOwnServer ? { isOnOwnServer: true } : way.supposed;
+    const { isOnOwnServer, hasKeyHost = false } = found.supposed ?? {};
+    const supposed = isOnOwnServer ? { isOnOwnServer } : (way.supposed ?? { hasKeyHost });
     return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
   };
 

@@ -11,7 +11,7 @@ import type { AccessPath } from '../collect/access-path.ts';
 import { ONLY_IN_LOG } from '../model/checkpoint.ts';
 import { pathOf, type Standing } from '../rate/ladder.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../rate/main-parties.ts';
-import { hasCiphertext, isUnseen, whomWords } from '../rate/rating.ts';
+import { hasCiphertext, isThroughKeyHost, isUnseen, whomWords } from '../rate/rating.ts';
 import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
 import {
   allSteps,
@@ -115,6 +115,8 @@ export function noticeSentence(standing: Standing, calls: readonly AccessPath[])
   const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
   if (disclosed)
     return `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`;
+  // The key host logs no use, whichever path the answer shows.
+  if (isThroughKeyHost(standing) && isUnseen(standing)) return 'You would not notice.';
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)

@@ -49,6 +49,7 @@ import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm
 import type { UnreachableClusters } from './hsm-facts.ts';
 import { withDeclaredKeepers } from './hsm-quorum.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
+import { keyHostAccessFacts, keyHostMachineFacts } from './key-hosts.ts';
 import { EVERY_CREDENTIAL, isUsable, useFacts } from './key-use.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
@@ -111,6 +112,13 @@ export class Collector {
     return new Collector({ ...this.#sources, hsm }, this.#common);
   }
 
+  /** Returns a collector for another description of the server, with these declarations besides the real ones. */
+  withMachine({ machine, declared }: Pick<Common, 'machine' | 'declared'>): Collector {
+    const common = this.#common;
+    const added = { people: common.people.with(declared), declared: [...common.declared, ...declared] };
+    return new Collector(this.#sources, { ...common, ...added, machine });
+  }
+
   get callers(): Callers {
     return this.#common.callers;
   }
@@ -119,8 +127,8 @@ export class Collector {
   }
   /** Undefined unless the operator has reported a theft. */
   get theft(): TheftParts | undefined {
-    const { stolen, disks } = this.#common;
-    return stolen && { stolen, disks, rows: this.#sources.rows };
+    const { stolen, disks, machine } = this.#common;
+    return stolen && { stolen, disks, machine, rows: this.#sources.rows };
   }
   get custodianContext(): CustodianContext {
     return this.#common;
@@ -202,6 +210,7 @@ export class Collector {
     const tenants = [...new Set(accounts.map(({ tenant }) => tenant))];
     const factsWithoutCustodians = [
       ...declared,
+      ...keyHostMachineFacts(people, machine),
       ...machines.flatMap((each) => [...peopleFacts(people, each, tenants), ...machineFacts(people, each)]),
       ...contentProviderFacts(this.#common.contentProviders, people, groups),
       ...secretFacts(context, secrets),
@@ -233,7 +242,10 @@ export class Collector {
     ];
     const facts = withCustodians(factsWithoutCustodians, this.#common, this.#sources);
     const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
-    const inFiles = settingFileFacts({ people, machine, keys, backups: groups, facts });
+    const inFiles = [
+      ...settingFileFacts({ people, machine, keys, backups: groups, facts }),
+      ...keyHostAccessFacts(context, [...keys, ...interchangeable], facts, now),
+    ];
     const thiefFacts = stolenPlaceFacts([...facts, ...inFiles]);
     const collected = [
       ...(await checkSoleHolders(facts)),

@@ -18,6 +18,7 @@ import { hasNotices } from './disclosures.ts';
 import { Disks } from './disks.ts';
 import { type AccessPeriod, accessPeriodsOf } from './exposures.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
+import { keyHostWarnings } from './key-hosts.ts';
 import { collectKnownNames } from './known-names.ts';
 import { databaseHistory, withDistinctNodes } from './nodes.ts';
 import { People } from './people.ts';
@@ -98,6 +99,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
       ...theftWarnings(stolen),
       ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
       ...(await sources.warnings()),
+      ...keyHostWarnings(machine, people),
       ...warnings,
     ],
     machine,

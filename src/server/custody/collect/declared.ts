@@ -41,6 +41,8 @@ export interface KnownNames extends Names {
   readonly user: string;
   /** The hosts and users of nodes, now and at any time. */
   readonly nodes?: Pick<NonNullable<Machine['nodes']>, 'present' | 'ever'> | undefined;
+  /** The machines that are or were key hosts. */
+  readonly keyHosts?: readonly string[];
   /** The names of each account. */
   readonly accounts: readonly (readonly string[])[];
   readonly custodians: readonly string[];

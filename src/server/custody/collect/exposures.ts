@@ -26,7 +26,7 @@ export interface AccessPeriod {
    * a quorum counts as the whole secret.
    */
   readonly keepersAtWorst: readonly FactOf<'keeper'>[];
-  /** The parties that could read the memory and the data folder. */
+  /** The parties that could read the memory and the data folder of the server, or of a key host. */
   readonly partiesWithAccess: readonly string[];
 }
 
@@ -73,8 +73,9 @@ export const accessPeriodsOf = (
       };
       const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), namesAtThatTime);
       const people = new People([...declared, ...factsOfKind(atWorst, 'law')]);
+      const machines = [own, ...ever, ...(known.keyHosts ?? []).map((name) => ({ ...own, host: name }))];
       const partiesWithAccess = [
-        ...new Set([own, ...ever].flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
+        ...new Set(machines.flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
         ...partiesIn(atWorst.filter(({ fact }) => fact !== 'law')),
       ];
       return {

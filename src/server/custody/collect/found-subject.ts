@@ -36,6 +36,8 @@ export interface FoundSubject extends Question {
         readonly isOnOwnServer?: boolean;
         /** Whether its HSMs have a quorum of administrators without a gap. */
         readonly hasQuorum?: boolean;
+        /** Whether the server has a key host that protects new material. */
+        readonly hasKeyHost?: boolean;
       }
     | undefined;
 }

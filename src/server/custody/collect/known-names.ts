@@ -46,6 +46,7 @@ export function collectKnownNames({
   hsms,
 }: Inventory): KnownNames {
   const { host, user, nodes, volumeMachines = [] } = machine;
+  const keyHosts = machine.keyHosts?.all.map((each) => each.host) ?? [];
   const database = nodes === undefined ? [] : [DATABASE];
   const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
   const found = backups.filter((backup) => backup.where !== 'moved' && backupExists(backup));
@@ -59,7 +60,8 @@ export function collectKnownNames({
     nodes,
     accounts: accounts.map(({ id, name }) => accountAliases(id, name)),
     custodians,
-    hosts: [...hsms.hosts, ...volumeMachines],
+    keyHosts,
+    hosts: [...hsms.hosts, ...volumeMachines, ...keyHosts],
     users: [user, ...hsms.users],
     processes: [FRONT, ENGINE, ...hsms.processes, ...volumeMachines.map(volumeHostName)],
     places: [

@@ -11,20 +11,26 @@ import {
   SEAL_SERVICE,
   SLOT_HOLDERS,
 } from '../../../custody/names.ts';
+import { hasEnginesElsewhere } from './key-hosts.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
 import { REMOTE_SERVICE } from './thief.ts';
 
 /** Returns the facts about the server itself, which are the same for every subject. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {
+  const hasKeys = !hasEnginesElsewhere(machine, people);
+  const names = hasKeys ? [FRONT, ENGINE] : [FRONT];
   return [
-    ...processes(machine),
-    ...buildFacts(people, machine.host, [FRONT, ENGINE]),
-    ...folders(people, machine),
+    ...processes(machine, names),
+    ...buildFacts(people, machine.host, names),
+    ...placeFacts(people, machine, DATA_FOLDER, 'data'),
+    ...(hasKeys ? sealFacts(people, machine) : []),
+    ...(machine.seal.heldSlots === undefined ? [] : slotHolderFacts()),
   ];
 }
 
-function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine): readonly Fact[] {
+function processes(machine: Machine, names: readonly string[]): readonly Fact[] {
+  const { host, user, endpoint, listensBeyondHost, nodes } = machine;
   const isEncrypted = endpoint.startsWith('https:');
   const proc = (process: string): FactWithoutBasis => ({
     fact: 'proc',
@@ -35,7 +41,7 @@ function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine):
     state: 'run',
   });
   return [
-    ...withBasis(enforced('the operating system', host), proc(FRONT), proc(ENGINE)),
+    ...withBasis(enforced('the operating system', host), ...names.map(proc)),
     // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds
     // one.
     ...((listensBeyondHost && !isEncrypted) || nodes?.hasPlainHttp
@@ -52,23 +58,22 @@ function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine):
   ];
 }
 
-function folders(people: People, { host, seal }: Machine): readonly Fact[] {
-  const placeFacts = (place: string, kind: string): readonly FactWithoutBasis[] => [
+const placeFacts = (people: People, { host }: Machine, place: string, kind: string): readonly Fact[] =>
+  withBasis(
+    enforced('the operating system', host),
     { fact: 'place', place, kind, host },
     ...people.serversUser.map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
-  ];
+  );
+
+function sealFacts(people: People, machine: Machine): readonly Fact[] {
+  const { seal } = machine;
   const isRemote = needsAnotherMachine(seal, people);
-  const sealPlace = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
+  const place = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
   return [
-    ...withBasis(
-      enforced('the operating system', host),
-      ...placeFacts(DATA_FOLDER, 'data'),
-      ...(sealPlace === DATA_FOLDER ? [] : placeFacts(sealPlace, isRemote ? REMOTE_SERVICE : 'seal')),
-    ),
+    ...(place === DATA_FOLDER ? [] : placeFacts(people, machine, place, isRemote ? REMOTE_SERVICE : 'seal')),
     ...(seal.needsQuorum
       ? []
-      : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place: sealPlace, under: CLEAR })),
-    ...(seal.heldSlots === undefined ? [] : slotHolderFacts()),
+      : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place, under: CLEAR })),
   ];
 }
 

@@ -7,6 +7,7 @@ import { DATA_FOLDER, ENGINE, FRONT } from '../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../services/kms/index.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import { engineHostOf } from './key-hosts.ts';
 import type { People } from './people.ts';
 import { storedIn } from './secrets.ts';
 import type { Machine } from './sources.ts';
@@ -105,7 +106,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   const last = storagePeriods.at(-1);
   if (last === undefined) return [];
   const stored = storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id });
-  const neverExported = enforced('the engine, which never returns material in clear', machine.host);
+  const neverExported = enforced('the engine, which never returns material in clear', engineHostOf(machine));
   const extractable = (process: string): FactWithoutBasis => ({
     fact: 'extractable',
     process,
@@ -131,9 +132,9 @@ const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fa
     { fact: 'passes', process: FRONT, key: key.nameInFacts },
   );
 
-const inMemory = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
+const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[] =>
   withBasis(
-    enforced('the engine', host),
+    enforced('the engine', engineHostOf(machine)),
     { fact: 'mem', process: ENGINE, secret: id },
     { fact: 'live', process: ENGINE, key: key.nameInFacts },
     { fact: 'passes', process: ENGINE, key: key.nameInFacts },

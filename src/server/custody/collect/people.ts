@@ -141,7 +141,7 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
         withBasis(recorded('store'), { ...party('tenant', TENANT), party: tenant } as FactWithoutBasis),
       ),
     ...accounts(people, machine),
-    ...roots(people, machine),
+    ...rootFacts(people, machine.host),
     ...keepers(people),
     ...thieves(machine),
     ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
@@ -190,7 +190,8 @@ const accounts = (people: People, { user, host }: Machine): readonly Fact[] =>
     return withBasis(enforced(by, host), { fact: 'account', party, user });
   });
 
-function roots(people: People, { host }: Machine): readonly Fact[] {
+/** Returns the root users that are assumed for a machine of the operator, unless some are declared. */
+export function rootFacts(people: People, host: string): readonly Fact[] {
   if (people.each('root').some((root) => root.host === host)) return [];
   const known = people.isDeclared('root');
   return [

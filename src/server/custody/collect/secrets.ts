@@ -10,6 +10,7 @@ import {
   credentialName,
   DATA_FOLDER,
   domainKeyName,
+  ENGINE,
   FRONT,
   SEAL,
   SESSION_KEY,
@@ -19,6 +20,7 @@ import { type TrackedKind, trackedSecrets } from '../records/inventory.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import { type ClusterWithMaterial, kmsUser } from './hsm.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';
+import { engineHostOf } from './key-hosts.ts';
 import type { Credentials, Machine } from './sources.ts';
 
 export interface StoredSecret {
@@ -102,9 +104,10 @@ export function secretFacts(
   }));
   const factsOf = (secret: StoredSecret): readonly Fact[] => {
     const process = trackedSecrets[secret.kind].inMemoryOf;
+    const host = process === ENGINE ? engineHostOf(machine) : machine.host;
     return [
       ...withBasis(recorded('store'), ...storedIn(DATA_FOLDER, domainKeys, secret)),
-      ...withBasis(enforced(`the ${process}`, machine.host), { fact: 'mem', process, secret: secret.name }),
+      ...withBasis(enforced(`the ${process}`, host), { fact: 'mem', process, secret: secret.name }),
       ...exposures(secret.name, secret.periods, former).map((fact) => ({
         ...fact,
         basis: recorded('store'),

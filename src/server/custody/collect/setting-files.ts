@@ -9,6 +9,7 @@ import { DATABASE, FRONT, volumeHostName } from '../../../custody/names.ts';
 import type { BackupGroup } from './backups.ts';
 import { isVolumeKey } from './disks.ts';
 import type { KeyHistory } from './key-history.ts';
+import { presentKeyHosts } from './key-hosts.ts';
 import { machinesOf } from './nodes.ts';
 import type { People } from './people.ts';
 import type { FileSecret, Machine } from './sources.ts';
@@ -33,6 +34,8 @@ type DescribeSecret = (
   readonly facts: readonly FactWithoutBasis[];
   readonly inFile: readonly string[];
 };
+
+const placeOf = (secret: FileSecret): string => `settings-file:${secret}`;
 
 const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
   facts.length === 0
@@ -69,6 +72,11 @@ const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
     );
     return credential(secret, served);
   },
+  // key-hosts.ts has what it gives. The supervisor has it in memory, and runs as the server's user.
+  'key-host-key': ({ machine, people }, secret) => ({
+    facts: people.each('account').map(({ party }) => ({ fact: 'reader', party, place: placeOf(secret) })),
+    inFile: presentKeyHosts(machine).length > 0 ? [secret] : [],
+  }),
   // The file is not compared with the keys, so it may have any material that was imported without a receipt.
   'init-material': ({ machine, keys }) => ({
     facts: [],
@@ -85,7 +93,7 @@ export function settingFileFacts(context: Context): readonly Fact[] {
   return (Object.keys(describers) as FileSecret[]).flatMap((name) => {
     const { facts, inFile } = describers[name](context, name);
     if (inFile.length === 0) return [];
-    const place = `settings-file:${name}`;
+    const place = placeOf(name);
     return withBasis(
       enforced('the operating system', machine.host),
       ...facts,

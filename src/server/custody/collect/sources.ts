@@ -12,10 +12,11 @@ import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Declared, DeclaredSince } from '../records/declarations.ts';
+import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
 /** The secrets that files of the settings can have, other than the seal. */
-export type FileSecret = 'bucket-credentials' | 'database-password' | 'volume-host-key' | 'init-material';
+export type FileSecret = 'bucket-credentials' | 'database-password' | 'volume-host-key' | 'key-host-key' | 'init-material';
 
 export interface Machine {
   readonly host: string;
@@ -30,6 +31,8 @@ export interface Machine {
     /** Whether the file exists now. It can be removed once the server has started. */
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
+    /** Set if this machine uses a key host. `earlierSealSteps` then remove the copies of a seal from this one. */
+    readonly isOnKeyHost?: true;
     /**
      * The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain
      * file.
@@ -55,6 +58,8 @@ export interface Machine {
   readonly settingSecrets?: readonly FileSecret[];
   /** Every name under which nodes have reached `lockholm volume host`. */
   readonly volumeMachines?: readonly string[];
+  /** Present if the server or one of its nodes uses a key host, or has used one. */
+  readonly keyHosts?: KeyHosts;
   /** Present if the data is in PostgreSQL, or has been. */
   readonly nodes?: {
     /**

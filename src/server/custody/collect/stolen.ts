@@ -20,6 +20,7 @@ import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/index.
 import type { Disk } from '../../services/ec2/index.ts';
 import { type Disks, protectionOf } from './disks.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import type { Machine } from './sources.ts';
 
 export const SECURE_ACCOUNT = 'lockholm account secure';
 
@@ -27,6 +28,7 @@ export interface TheftParts {
   readonly rows: Rows;
   readonly disks: Disks;
   readonly stolen: Stolen;
+  readonly machine: Machine;
 }
 
 interface StolenParts {

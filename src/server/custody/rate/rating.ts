@@ -4,9 +4,11 @@
 
 import { type Actor, actorsOf } from '../../../custody/actors.ts';
 import type { Way } from '../../../custody/answers.ts';
+import { coversAny } from '../../../custody/evaluate/coalition.ts';
 import { questions } from '../../../custody/judge.ts';
 import { compareLevels, levelWords } from '../../../custody/levels.ts';
-import { isApprovable, OBJECT_BUCKET, UNENCRYPTED } from '../../../custody/names.ts';
+import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../custody/names.ts';
+import { has } from '../../../custody/rules/clause.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
 import { capitalize, joinWords, namesOf, partyWords } from '../words/party-names.ts';
 import type { Ladder, Standing } from './ladder.ts';
@@ -51,8 +53,14 @@ function howWords(standing: Standing): string {
   }
   if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';
   const how = { M: 'can take the key', U: 'can use the key', P: 'sees it in transit' }[by];
+  if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or unwrapped`;
   return by === 'M' && isUnseen(standing) ? `${how}, unseen` : how;
 }
+
+/** Whether the level is "Yes, for now", and the actor has the pre-shared key of a key host. */
+export const isThroughKeyHost = ({ level, judged, actor }: Standing): boolean =>
+  level === 'for-now' &&
+  coversAny(judged.classes.of(actor.parties), judged.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
 
 /** Whether the actor has a way of its own that no log records. */
 export const isUnseen = ({ cells }: Standing): boolean =>

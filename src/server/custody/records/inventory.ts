@@ -56,9 +56,9 @@ export type TrackedKind = keyof typeof trackedSecrets;
 /**
  * The classification of a secret. A name refers to another secret that covers it: only the holders of that
  * secret can obtain this one, and they gain nothing more from it. collect/machine.ts has the facts of the
- * seal, and collect/hsm.ts has those of an HSM's storage key and unlock code.
+ * seal, collect/key-hosts.ts those of a pre-shared key, and collect/hsm.ts those of an HSM's storage key and unlock code.
  */
-type Entry = TrackedKind | 'seal' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
+type Entry = TrackedKind | 'seal' | 'key-host-key' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
 
 const noContent = { harmless: 'It opens headers, metadata and lists of parts, but no content.' };
 const bucketLayer = {
@@ -139,6 +139,7 @@ type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 export const dataFolderFiles: Files = [
   [/^seal(?:\.new|\.generation-[0-9]+(?:\.new)?)?$/, 'seal'],
   [/^seal-pin-refused$/, noSecret],
+  [/^key-host-key$/, 'key-host-key'],
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
   [/^objects\//, 'key-material'],

@@ -14,8 +14,11 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { THIEF } from '../collect/thief.ts';
+import type { Standing } from '../rate/ladder.ts';
+import { isThroughKeyHost } from '../rate/rating.ts';
 import { wayNamed } from '../suppose/ways.ts';
 import { newClusters } from '../suppose/what-if.ts';
+import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host-words.ts';
 import { joinWords } from '../words/party-names.ts';
 import { quorumCaveats } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
@@ -49,6 +52,10 @@ export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =
         `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.`,
       ]
     : [];
+
+/** Returns the limits of a "Yes, for now" that a key host keeps from being "Yes, for ever". */
+export const keyHostCaveats = (standing: Standing): readonly string[] =>
+  isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
 
 /** Returns the caveat of rules under which data can be disclosed before its owner is told. */
 export function delayedNoticeCaveats(custodians: RulesRecord | undefined): readonly string[] {

@@ -13,7 +13,7 @@ import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
-import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
+import { BEFORE_KEY_HOST, credentialName, devicePinName, KEY_HOST_KEY, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
@@ -25,6 +25,7 @@ import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { declareCommand, soleHolderAdvice } from '../model/assumptions.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
+import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
 import { quorumNotes } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
@@ -66,6 +67,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
       ]
     : []),
+  ...keyHostNotes(collected),
   ...found.keys.flatMap(externalStoreNotes),
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
@@ -111,6 +113,17 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       `No HSM of ${cluster} can be asked now which keys left it. Unlock one, check the account’s storage limit if it is on your own machine, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
+
+function keyHostNotes({ facts: { facts } }: Collected): readonly string[] {
+  const stored = factsOfKind(facts, 'stored');
+  if (!stored.some(({ secret }) => secret === KEY_HOST_KEY)) return [];
+  return [
+    `${ASSUMES} ${KEY_HOST_IS_SAFE} ${PROTECTS_ONLY_KEYS}`,
+    ...(stored.some(({ place }) => place === BEFORE_KEY_HOST)
+      ? ['The key host does not protect it: it has key material from a time when the server had the root key.']
+      : []),
+  ];
+}
 
 /** The server cannot see who runs a proxy or what it allows, so no verdict relies on the external key. */
 function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHistory): readonly string[] {

@@ -52,7 +52,7 @@ import { pathSteps } from '../words/proof-steps.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 import { type BuildParts, subjectReport } from './build.ts';
-import { caveatsOf, thiefCaveats } from './caveats.ts';
+import { caveatsOf, keyHostCaveats, thiefCaveats } from './caveats.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
@@ -68,7 +68,7 @@ export interface FullAnswer extends Answer {
   readonly assumed: string | undefined;
   /** Reasons why the answer is less certain than it looks. */
   readonly warnings: readonly string[];
-  /** The caveats that could overturn a "No" or an "Only through". Empty for the other levels. */
+  /** The caveats that could overturn the level. */
   readonly caveats: readonly string[];
   /** Details that belong with the proof. */
   readonly notes: readonly string[];
@@ -268,6 +268,7 @@ export class Reporter {
       cell: cell.text,
       answer: [
         `${answer}: ${how}.`,
+        ...keyHostCaveats(own),
         ...caveatsOf(level, found, collected, collector),
         ...(isSafe(level) ? unsavedSecretsNotes(collected) : []),
       ].join(' '),
@@ -294,6 +295,7 @@ export class Reporter {
       pause,
       level: standing.level,
       machine: collector.machine,
+      people: collector.custodianContext.people,
       credentials: collector.credentialsOf(found.account),
       audience,
     });
@@ -319,7 +321,7 @@ export class Reporter {
         return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
-      caveats: [...(isWhatIf ? [] : aboutThief), ...caveatsOf(answer.level, found, collected, collector)],
+      caveats: [...keyHostCaveats(standing), ...(isWhatIf ? [] : aboutThief), ...caveatsOf(answer.level, found, collected, collector)],
       notes: [
         ...(isWhatIf ? aboutThief : []),
         ...witnessNotes(answer.noticed, log, this.#parts.now()),

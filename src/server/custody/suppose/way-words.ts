@@ -23,12 +23,14 @@ export interface Audience {
   readonly needsOperator: boolean;
   /** Whether other machines can call the server over HTTPS. */
   readonly isReachable: boolean;
+  /** Whether the server has a key host. The answers about a server of your own then suppose one too. */
+  readonly hasKeyHost: boolean;
 }
 
 export async function audienceOf(
   sources: ReporterParts,
   account: AccountId,
-  { endpoint, listensBeyondHost }: Machine,
+  { endpoint, listensBeyondHost, seal }: Machine,
 ): Promise<Audience> {
   const setUp = await declaredSetUp(sources, account);
   return {
@@ -36,6 +38,7 @@ export async function audienceOf(
     setUp,
     needsOperator: sources.viewer !== undefined && setUp.RunBy === 'provider',
     isReachable: listensBeyondHost && endpoint.startsWith('https:'),
+    hasKeyHost: seal.isOnKeyHost === true,
   };
 }
 
@@ -132,7 +135,8 @@ const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] 
 ];
 
 /** The declaration comes first, because the answers assume the worst about the time before it. */
-const ownServerSteps = ({ setUp }: Audience): readonly string[] => [
+const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
   `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
+  ...(hasKeyHost ? ['Set up a key host for it on a second machine of yours, and declare that too: docs/operate/key-host.md.'] : []),
   'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
 ];

@@ -163,9 +163,10 @@ async function viewerOf(
   const accounts = await listAccounts(all.rows);
   const machine = await all.machine();
   const own = [machine, ...(machine.nodes?.ever ?? [])].flatMap(({ host, user }) => [host, user]);
+  const keyHosts = machine.keyHosts?.all.map(({ host }) => host) ?? [];
   const flat = (names: Names): readonly string[] => Object.values(names).flat();
   const foreign = new Set(flat(await all.hsm.names())).difference(
-    new Set([...flat(hsms), ...own, ...(machine.volumeMachines ?? [])]),
+    new Set([...flat(hsms), ...own, ...(machine.volumeMachines ?? []), ...keyHosts]),
   );
   return {
     id,

@@ -7,6 +7,7 @@ import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
 import { getAuthorityKeyHash } from '../../platform/auth/stored-authority-row.ts';
 import type { Answer } from '../ask/ask.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
+import { presentKeyHosts } from '../collect/key-hosts.ts';
 import type { TheftParts } from '../collect/stolen.ts';
 import type { TheftReport } from '../model/report.ts';
 import type { Standing } from '../rate/ladder.ts';
@@ -36,10 +37,19 @@ export async function theftReport(parts: TheftParts): Promise<TheftReport> {
 }
 
 /** Returns what only the operator can do. Tenants see it too, because their data depends on it. */
-async function findOnServer({ rows, stolen: { theft } }: TheftParts): Promise<readonly TheftItem[]> {
+async function findOnServer({ rows, machine, stolen: { theft } }: TheftParts): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
   const add = (Name: string, Why: string, ...Steps: readonly string[]) =>
     items.push({ Kind: 'server', Name, Why, Steps });
+  for (const { host } of presentKeyHosts(machine).filter(({ isKeyStolen }) => isKeyStolen))
+    add(
+      `pre-shared key of ${host}`,
+      'It was in use when the theft was reported. With it, the thief can have the key host use every key, also a new one.',
+      `On the key host ${host}: lockholm key cut-off`,
+      machine.nodes
+        ? 'Put its new key in place of the file key-host-key on each of its nodes, and run lockholm admin reload there.'
+        : 'Put its new key in place of the server’s file key-host-key.',
+    );
   if (theft.rotated === undefined)
     add(
       'seal',

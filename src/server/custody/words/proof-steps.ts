@@ -83,6 +83,9 @@ const things = new Map([
   ['data-folder', 'the data folder'],
   ['seal-file', 'the seal’s file'],
   ['seal', 'the seal'],
+  ['key-host', 'the files of the key host'],
+  ['key-host-key', 'the key host’s pre-shared key'],
+  ['before-key-host', 'what the server may have kept from when it had the seal'],
   ['settings-file', 'the file with the server’s'],
   ['secrets-folder', 'the saved secrets of'],
   ['secrets-copy', 'a possible copy of the secrets of'],
@@ -107,6 +110,7 @@ const things = new Map([
 ]);
 
 const wholeNames = new Map([
+  ['settings-file:key-host-key', 'the file with the key host’s pre-shared key'],
   [credentialName(ANY_ACCOUNT), 'the credentials of any account'],
   [hsmName(OWN_CLUSTER), 'your HSM'],
   [hsmStoreName(hsmName(OWN_CLUSTER)), 'the files of your HSM'],

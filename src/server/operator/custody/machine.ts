@@ -31,14 +31,16 @@ export async function machineOf(
   const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
   const files = names.filter((name) => name.startsWith('credentials'));
   const accessKeys = await Promise.all(files.map((name) => accessKeysIn(join(data, name))));
-  const left = recoveryFolder === null ? [] : await namesInRecoveryFolder(recoveryFolder);
+  const left = recoveryFolder === null ? [] : await namesInRecoveryFolder(recoveryFolder, state);
   const isLeft = (start: string) => left.some((name) => name.startsWith(start));
   return {
     host: hostname(),
     user: processUser(),
     endpoint: endpoint(),
     listensBeyondHost: !isLoopback(listenHost),
-    seal: await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
+    seal: state.KeyHost
+      ? sealOnKeyHost(state, names, isLeft('seal'))
+      : await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
     accessKeysInFolder: accessKeys.flat(),
     ...(isLeft('credentials') && { hasRecoveryKey: true }),
   };
@@ -46,10 +48,10 @@ export async function machineOf(
 
 /**
  * Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put
- * there.
+ * there, which includes the seal unless that was created on a key host.
  */
-const namesInRecoveryFolder = (folder: string): Promise<readonly string[]> =>
-  listIfExists(folder).catch(() => ['seal', 'credentials']);
+const namesInRecoveryFolder = (folder: string, { KeyHostSince }: SealState): Promise<readonly string[]> =>
+  listIfExists(folder).catch(() => [...(KeyHostSince === 1 ? [] : ['seal']), 'credentials']);
 
 /** This stands for the path of that copy, which the server may be unable to reach. */
 const RECOVERY_COPY = '';
@@ -65,20 +67,48 @@ function withRecoveryCopy(state: SealState): SealState {
 const opensUnattended = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
 
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
-  const { Path: path, Slots, RemovedSlots, Rotated } = state;
   const found = await Promise.all(
     [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
   );
   const needsQuorum = !openingSlots(state).some(opensUnattended);
   const steps = earlierSealSteps(state, data);
+  return {
+    ...describeSlots(state),
+    isThere: found.includes(true) && !needsQuorum,
+    inDataFolder: hasKeyInClearIn(data, state),
+    ...(steps.length > 0 && { earlierSealSteps: steps }),
+    ...(needsQuorum && { needsQuorum }),
+  };
+}
+
+/**
+ * `names` are the files of the data folder. The age of a seal on this machine is not known, so it counts as a
+ * copy of the key host's that opens unattended.
+ */
+function sealOnKeyHost(state: SealState, names: readonly string[], isInRecovery: boolean): Machine['seal'] {
+  const steps = [
+    ...names
+      .filter((name) => name.startsWith('seal') && name !== 'seal-pin-refused')
+      .map((name) => moveOffMachine(`DATA_FOLDER/${quoteForShell(name)}`)),
+    ...(isInRecovery ? [TAKE_RECOVERY_FOLDER] : []),
+  ];
+  const needsQuorum = steps.length === 0 && !openingSlots(state).some(opensUnattended);
+  return {
+    ...describeSlots(state),
+    isOnKeyHost: true,
+    // A restored backup can use the key host, whatever its slots are.
+    isThere: true,
+    inDataFolder: false,
+    ...(steps.length > 0 && { earlierSealSteps: steps }),
+    ...(needsQuorum && { needsQuorum }),
+  };
+}
+
+function describeSlots({ Path: path, Slots, RemovedSlots, Rotated }: SealState) {
   const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
   return {
     path,
-    isThere: found.includes(true) && !needsQuorum,
-    inDataFolder: hasKeyInClearIn(data, state),
     slots: Slots.filter(({ Proved }) => Proved).map(({ Id }) => Id),
-    ...(steps.length > 0 && { earlierSealSteps: steps }),
-    ...(needsQuorum && { needsQuorum }),
     ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
     ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
   };

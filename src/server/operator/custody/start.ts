@@ -5,6 +5,7 @@ import { replacedWarnings } from '../../backup/recover/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
 import { withNodes } from '../../custody/collect/node-hosts.ts';
 import { declarationsIn } from '../../custody/records/declarations.ts';
+import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
 import { gapWarnings } from '../../log/history/gaps.ts';
@@ -25,6 +26,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { ServerFacts } from '../parts.ts';
+import { observeSeal } from './key-hosts.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
 import { settingSecrets } from './setting-files.ts';
 
@@ -64,7 +66,12 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
   const { s3 } = await host.use(s3Service);
   const readings = new ReportReadings(cloudHsm);
   const now = () => clock.now();
+  const keyHosts = async () => {
+    const found = await readKeyHosts(rows, await observeSeal({ ...front, seal: server.seal }));
+    return found && { keyHosts: found };
+  };
   const machine = async () => ({
+    ...(await keyHosts()),
     volumeMachines: await volumeMachines(rows),
     ...(await withNodes(
       await machineOf(server, widestHost(settings), settings.recoveryFolder),

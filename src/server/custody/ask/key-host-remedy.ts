@@ -1,0 +1,51 @@
+/** The advice against an intruder: a key host. suppose/key-host.ts has its effect. */
+
+import { OWN_HARDWARE } from '../../../custody/laws.ts';
+import { declareKeyHost, isDeclared, isOnServer, presentKeyHosts } from '../collect/key-hosts.ts';
+import { machinesOf } from '../collect/nodes.ts';
+import type { People } from '../collect/people.ts';
+import type { Machine } from '../collect/sources.ts';
+import { ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
+
+const CONSIDER_COST =
+  'Consider the cost first. A thief of the server can then use the keys until you cut it off, even if the seal needs people. Whoever can use them keeps what it has read or unwrapped.';
+
+const MOVE_SEAL = [
+  'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
+  'On the key host: lockholm init --as-key-host --existing-seal SEAL_COPY --key-host-allow SERVER_ADDRESS --recovery-folder RECOVERY_FOLDER',
+  'Copy the pre-shared key that it names to the server as KEY_FILE, and stop the server.',
+  'lockholm seal move --key-host KEY_HOST:4571 --key-host-key KEY_FILE --yes',
+  'Start the server.',
+];
+
+const LEAVE_SERVER =
+  'Move the key host to a second machine of yours, whose address is KEY_HOST: docs/operate/key-host.md.';
+
+const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/operate/key-host.md.';
+
+const ROTATE = ['On the key host: lockholm seal rotate --permit', ROTATE_SEAL];
+
+/** Returns the steps after which the key host protects new material. There are none if it does already. */
+export function keyHostSteps(machine: Machine, people: People) {
+  const seals = machinesOf(machine).map(({ seal }) => seal);
+  const isMoved = seals.every(({ isOnKeyHost }) => isOnKeyHost);
+  const hosts = presentKeyHosts(machine);
+  const isLocal = hosts.some((each) => isOnServer(each, machine));
+  const undeclared = hosts.filter((each) => !isOnServer(each, machine) && !isDeclared(each, people));
+  const removals = [...new Set(seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps))];
+  // The record of a node keeps its copies of the seal until a rotation.
+  const needsRotation = machine.keyHosts?.since === undefined || (machine.nodes && removals.length > 0);
+  const steps = [
+    ...(isMoved ? [] : [CONSIDER_COST]),
+    ...removals.filter((step) => step !== ROTATE_SEAL),
+    ...(isMoved ? [] : MOVE_SEAL),
+    ...(isMoved && isLocal ? [LEAVE_SERVER] : []),
+    ...(!isMoved && machine.nodes ? [ON_EVERY_NODE] : []),
+    ...(!isMoved && machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
+    ...(!isMoved || isLocal ? [declareKeyHost('KEY_HOST', OWN_HARDWARE)] : []),
+    ...undeclared.map(({ host }) => declareKeyHost(host, 'COMPANY_OR_NOBODY')),
+    ...(needsRotation ? ROTATE : []),
+  ];
+  const what = isMoved && !isLocal ? 'finish setting up the key host' : 'move the seal to a key host';
+  return { what, steps: [...new Set(steps)] };
+}

@@ -1,0 +1,143 @@
+/**
+ * The history of a server's key hosts: the row `setting/key-hosts`. A server that has never had one has no row.
+ *
+ * The present settings are not enough for the report. A machine that once had the root key may have kept it,
+ * so a key host protects only material that was created under a root key which no server has seen. The seal
+ * says where its root key was created, but not that a server has opened it since. So each start adds what it
+ * observes to this row.
+ *
+ * For example, a seal of generation 1 is moved to a key host. The next start records 1 as `lastOnServer`. The
+ * first start after a rotation has generation 2, and records the time of that rotation as `since`. If the
+ * server is later started with a copy of that seal, `lastOnServer` becomes 2, and `since` is dropped.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import { getTheft, type Theft } from '../../platform/auth/theft.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import { declarationsIn } from './declarations.ts';
+
+/** Times are milliseconds since the epoch. */
+export interface KeyHost {
+  /** The host in the setting `key-host`. Declarations use this name. */
+  readonly host: string;
+  /** Whether it was reached at an address of the server's own machine. */
+  readonly isLocal: boolean;
+  /** When the last root key that it has had was replaced. Absent while it has the present one. */
+  readonly until?: number;
+  /** Whether its pre-shared key is one that a reported thief may have. */
+  readonly isKeyStolen?: boolean;
+}
+
+export interface KeyHosts {
+  /** Every key host that a server or node has used. */
+  readonly all: readonly KeyHost[];
+  /** From this time on, only key hosts have had the root key. Absent if a server has had the present one. */
+  readonly since?: number;
+}
+
+/** What a front can see of its seal. */
+export interface SealObservation {
+  readonly generation: number;
+  /** When the rotation to this generation began or, if that is not known, any later time. */
+  readonly rotated: number;
+  /** Absent if the seal is on this machine. */
+  readonly keyHost?: {
+    readonly host: string;
+    readonly isLocal: boolean;
+    /** Identifies the pre-shared key. It is not secret. */
+    readonly keyId: string;
+    /** Whether the root key was created on a key host. */
+    readonly hasOwnRootKey: boolean;
+  };
+}
+
+interface RecordedHost extends Omit<KeyHost, 'isKeyStolen'> {
+  /** The last generation of the seal that it has had. */
+  readonly generation: number;
+  readonly keyId: string;
+  /** The time of the last report of a theft for which its key is in `stolenKeys`. */
+  readonly theft?: number;
+}
+
+interface KeyHostsRow {
+  readonly hosts: readonly RecordedHost[];
+  /** The last generation whose root key has been on the machine of a server, or 0. */
+  readonly lastOnServer: number;
+  readonly since?: number;
+  /** The ids of the pre-shared keys that were in use when a theft was reported. */
+  readonly stolenKeys: readonly string[];
+}
+
+const keyHostsTable = settingTable.as<KeyHostsRow>();
+const ROW_ID = 'key-hosts';
+
+/** A front MUST call this before it serves, and before it records its declarations. Rejects on a conflict. */
+export async function recordKeyHosts(rows: Rows, observed: SealObservation): Promise<void> {
+  const stored = await rows.get(keyHostsTable, ROW_ID);
+  const row = await withObservation(rows, stored?.value, observed, await getTheft(rows));
+  if (row !== undefined && !isDeepStrictEqual(row, stored?.value))
+    await rows.commit(keyHostsTable.upsert(ROW_ID, stored, row));
+}
+
+/** Returns the history including what the front sees now, or undefined if there has never been a key host. */
+export async function readKeyHosts(rows: Rows, observed: SealObservation): Promise<KeyHosts | undefined> {
+  const theft = await getTheft(rows);
+  const row = await withObservation(rows, (await rows.get(keyHostsTable, ROW_ID))?.value, observed, theft);
+  if (row === undefined) return undefined;
+  const all = row.hosts.map(({ generation: _, keyId, theft: known, ...host }) => ({
+    ...host,
+    isKeyStolen: known !== theft?.reported || row.stolenKeys.includes(keyId),
+  }));
+  return { all, ...(row.since !== undefined && { since: row.since }) };
+}
+
+async function withObservation(
+  rows: Rows,
+  recorded: KeyHostsRow | undefined,
+  observed: SealObservation,
+  theft: Theft | undefined,
+): Promise<KeyHostsRow | undefined> {
+  const { generation, rotated, keyHost } = observed;
+  if (recorded === undefined && keyHost === undefined) return undefined;
+  const before = recorded ?? (await firstRow(rows, generation));
+  const isOnServer = keyHost === undefined || keyHost.isLocal || !keyHost.hasOwnRootKey;
+  const lastOnServer = Math.max(before.lastOnServer, isOnServer ? generation : 0);
+  const hosts = before.hosts.map((each) =>
+    each.generation < generation ? { until: rotated, ...each } : each,
+  );
+  return {
+    lastOnServer,
+    ...(lastOnServer < generation && { since: before.since ?? rotated }),
+    ...withOwnHost({ hosts, stolenKeys: before.stolenKeys }, observed, theft),
+  };
+}
+
+/** If the data has been served before, that was without a key host, because there would be a row. */
+async function firstRow(rows: Rows, generation: number): Promise<KeyHostsRow> {
+  const isNew = (await declarationsIn(rows)).length === 0;
+  return { hosts: [], stolenKeys: [], ...(isNew ? { lastOnServer: 0, since: 0 } : { lastOnServer: generation }) };
+}
+
+type HostsAndKeys = Pick<KeyHostsRow, 'hosts' | 'stolenKeys'>;
+
+/**
+ * The time of a theft is not known, so the first pre-shared key that is seen after its report counts as stolen.
+ * A key host that first appears after the theft's rotation has no part in that theft, unless it reuses a key.
+ */
+function withOwnHost(
+  { hosts, stolenKeys }: HostsAndKeys,
+  { generation, keyHost }: SealObservation,
+  theft: Theft | undefined,
+): HostsAndKeys {
+  if (keyHost === undefined) return { hosts, stolenKeys };
+  const { host, isLocal, keyId } = keyHost;
+  const known = hosts.find((each) => each.host === host);
+  const isLater = known === undefined && theft?.rotated !== undefined;
+  const isStolen = theft !== undefined && known?.theft !== theft.reported && !isLater;
+  const own = { host, isLocal, keyId, generation, ...(theft && { theft: theft.reported }) };
+  return {
+    hosts: known ? hosts.map((each) => (each === known ? own : each)) : [...hosts, own],
+    stolenKeys: isStolen ? [...new Set([...stolenKeys, keyId])] : stolenKeys,
+  };
+}

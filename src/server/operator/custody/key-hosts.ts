@@ -1,0 +1,23 @@
+/** Supplies the custody report with what this front can see of a key host. */
+
+import type { CallSeal } from '../../../keys/seal/state.ts';
+import type { SealObservation } from '../../custody/records/key-hosts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { getRotationRecord } from '../../seal/rotation-record.ts';
+import type { Settings } from '../../settings/settings.ts';
+
+interface Parts {
+  readonly seal: CallSeal;
+  readonly rows: Rows;
+  readonly settings: Pick<Settings, 'keyHost'>;
+  readonly clock: { now(): number };
+}
+
+export async function observeSeal({ seal, rows, settings, clock }: Parts): Promise<SealObservation> {
+  const { Generation: generation, KeyHost, KeyHostSince } = await seal({ call: 'describe' });
+  const rotated = (await getRotationRecord(rows))?.time ?? clock.now();
+  if (KeyHost === undefined || settings.keyHost === null) return { generation, rotated };
+  const { IsLocal: isLocal, KeyId: keyId } = KeyHost;
+  const hasOwnRootKey = KeyHostSince !== undefined;
+  return { generation, rotated, keyHost: { host: settings.keyHost.host, isLocal, keyId, hasOwnRootKey } };
+}

@@ -1,0 +1,255 @@
+/** The answers of a server with a key host: the table in docs/reference/custody.md, "A key host". */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { after, test } from 'node:test';
+import { compareEncryption } from '../../../src/server/custody/ask/compare.ts';
+import type { HsmCluster } from '../../../src/server/custody/collect/hsm-facts.ts';
+import type { Machine } from '../../../src/server/custody/collect/sources.ts';
+import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import type { KeyHosts } from '../../../src/server/custody/records/key-hosts.ts';
+import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { importing } from '../services/kms/importing.ts';
+import {
+  backupAt,
+  declare,
+  type Given,
+  HOST,
+  hsmKey,
+  inClusters,
+  machine,
+  reporterOf,
+  sourcesOf,
+} from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const { emptyKey, importInto, runJobs } = importing(() => kms);
+const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
+const KEY = await newKey();
+
+const KEY_HOST = '10.0.0.2';
+const KEEPS = 'What it has read or unwrapped, it keeps.';
+const remote = { host: KEY_HOST, isLocal: false };
+const onKeyHost = { ...machine.seal, inDataFolder: false, isOnKeyHost: true } as const;
+const byQuorum = { needsQuorum: true, slots: ['quorum-1'], heldSlots: ['quorum-1'] };
+
+const company = (party: string, law: string, host: string) => [
+  declare('party', { party, kind: 'host-provider', owner: party }),
+  declare('law', { party, law }),
+  declare('provider', { party, host }),
+];
+const own = (host: string) => declare('provider', { party: 'root', host });
+/** You run the server, in Germany. */
+const yours = [declare('selfhosted', { account: ACCOUNT }), declare('law', { party: 'operator', law: 'DE' })];
+const rented = [...yours, ...company('Acme', 'US', HOST)];
+const apart = [...rented, own(KEY_HOST)];
+
+function server(
+  declared: readonly Declared[] = apart,
+  keyHosts: KeyHosts = { all: [remote], since: 0 },
+  seal: Partial<Machine['seal']> = {},
+): Given {
+  return { declared, machine: { keyHosts, seal: { ...onKeyHost, ...seal }, accessKeysInFolder: [] } };
+}
+
+const ask = (given: Given, who: string, subject = KEY) => reporterOf(kms, given).ask(who, subject);
+const levels = async (given: Given, parties: readonly string[], subject = KEY): Promise<string> =>
+  (await Array.fromAsync(parties, async (who) => (await ask(given, who, subject)).level)).join(' ');
+
+/** Returns the answers for the eight ways, by the id of the party. */
+async function compare(given: Given): Promise<Record<string, string>> {
+  const { Parties, Ways } = await compareEncryption(sourcesOf(kms, given));
+  const short = { 'for-ever': 'ever', 'for-now': 'now', 'not-known': '?', 'only-through': 'through', no: 'no' };
+  const column = (index: number) => Ways.map(({ Ratings }) => short[Ratings[index]?.Level ?? 'not-known']);
+  return Object.fromEntries(Parties.map(({ Actor }, index) => [Actor, column(index).join(' ')]));
+}
+
+test('a key host changes the ways whose keys are in the engines, but not those with HSMs', async () => {
+  const without = await compare({ declared: rented });
+  const withOne = await compare(server());
+  assert.equal(without.intruder, 'ever ever ever ever ever now through ever');
+  assert.equal(withOne.intruder, 'now now now ever ever now through now');
+  for (const party of ['provider', 'authority:US']) {
+    assert.equal(without[party], 'ever ever ever ever ever now through no');
+    assert.equal(withOne[party], 'now now now ever ever now through no');
+  }
+  assert.equal(withOne.strangers, undefined, 'they have no column while every answer is "No"');
+});
+
+test('each such "for now" says what the party keeps, and what is assumed', async () => {
+  const reporter = reporterOf(kms, server());
+  for (const who of ['intruder', 'thief', 'provider', 'US government']) {
+    const { level, caveats, how, noticed } = await reporter.ask(who, KEY);
+    assert.deepEqual([level, caveats[0], noticed], ['for-now', KEEPS, 'You would not notice.'], who);
+    assert.match(caveats[1] ?? '', /neither stolen nor broken into.*tampered.*created or imported/);
+    assert.match(how, /keeps what it has read or unwrapped/);
+    assert.ok((await reporter.explain(KEY, who)).answer.includes(KEEPS));
+  }
+  const { subjects, warnings } = await reporter.about(KEY);
+  assert.ok(subjects[0]?.notes.some((note) => note.endsWith(KEEPS)));
+  assert.deepEqual(warnings, []);
+  const { Supposed, Ways } = await compareEncryption(sourcesOf(kms, server()));
+  assert.ok(Supposed.some((text) => text.endsWith(KEEPS)));
+  assert.match(Ways.at(-1)?.Steps.join() ?? '', /Set up a key host/, 'the last way relies on one too');
+});
+
+test('a thief has the pre-shared key, which is worse than a local quorum', async () => {
+  const seal = { ...machine.seal, ...byQuorum, isThere: false, inDataFolder: false };
+  const local = { declared: rented, machine: { seal, accessKeysInFolder: [] } };
+  assert.equal(await levels(local, ['thief']), 'only-through');
+  for (const declared of [apart, rented]) {
+    const given = server(declared, undefined, byQuorum);
+    const { level, because, after } = await ask(given, 'thief');
+    assert.deepEqual([level, after], ['for-now', undefined]);
+    assert.match(because, /through the key host, with the pre-shared key/);
+    assert.equal((await reporterOf(kms, given).whenStopped().ask('thief', KEY)).level, 'for-now');
+    assert.equal(await levels(given, ['thief of a backup']), 'no');
+  }
+});
+
+test('the pre-shared key opens unattended HSMs and the password of a key store', async () => {
+  const key = await hsmKey(kms);
+  const store = { id: 'cks-1', isConnected: true, canConnect: true, passwordDiscarded: false };
+  const withHsms = (mode: HsmCluster['mode']): Given => ({
+    ...server(apart, undefined, byQuorum),
+    hsm: inClusters({
+      id: 'cluster-1',
+      mode,
+      members: [{ id: 'hsm-1', host: undefined, user: machine.user, isUnlocked: true }],
+      backups: [],
+      open: undefined,
+      extractable: false,
+      store: { ...store, passwordSince: 0 },
+    }),
+  });
+  assert.equal(await levels(withHsms('unattended'), ['thief', 'intruder'], key), 'for-ever for-ever');
+  assert.equal(await levels(withHsms('attended'), ['thief', 'intruder'], key), 'for-now for-ever');
+});
+
+test('the root and the provider of the key host have the keys for ever', async () => {
+  const ann = [declare('party', { party: 'Ann', kind: 'root', owner: 'operator' })];
+  const given = server([
+    ...rented,
+    ...ann,
+    declare('root', { party: 'Ann', host: KEY_HOST }),
+    ...company('Alpine', 'CH', KEY_HOST),
+  ]);
+  assert.equal(
+    await levels(given, ['Ann', 'Alpine', 'Swiss government', 'Acme', 'US government']),
+    'for-ever for-ever for-ever for-now for-now',
+  );
+  assert.match((await ask(given, 'Alpine')).because, /the memory of the key host/);
+  assert.equal(await levels(server([...rented, ...company('Acme', 'US', KEY_HOST)]), ['Acme']), 'for-ever');
+});
+
+test('the operator of a tenant’s server runs its key host too', async () => {
+  const given = { ...server([own(HOST), own(KEY_HOST)]), sources: { viewer: ACCOUNT } };
+  assert.equal(await levels(given, ['provider', 'intruder']), 'for-ever for-now');
+});
+
+test('an undeclared key host earns no credit, and is under every law', async () => {
+  const parties = ['intruder', 'thief', 'US government'];
+  const ownServer = [...yours, own(HOST)];
+  assert.equal(await levels(server(ownServer), parties), 'for-ever for-ever for-ever');
+  assert.equal(await levels(server([...ownServer, own(KEY_HOST)]), parties), 'for-now for-now no');
+  assert.equal(await levels({ declared: ownServer }, ['US government']), 'no');
+  const withRootOnly = [...ownServer, declare('root', { party: 'root', host: KEY_HOST })];
+  assert.equal(await levels(server(withRootOnly), parties), 'for-now for-now for-ever');
+  assert.equal(await levels(server([...ownServer, own('10.0.0.3')]), ['intruder']), 'for-ever');
+
+  const { warnings, steps, after } = await ask(server(ownServer), 'intruder');
+  assert.match(warnings.join(), /10\.0\.0\.2 is not declared/);
+  assert.deepEqual(steps, ['lockholm custody declare --machine 10.0.0.2 --provider COMPANY_OR_NOBODY']);
+  assert.equal(after?.level, 'for-now');
+});
+
+test('one key host that earns no credit is enough to lose it', async () => {
+  const second = { host: '10.0.0.3', isLocal: false };
+  const both = { all: [remote, second], since: 0 };
+  assert.equal(await levels(server(apart, both), ['intruder']), 'for-ever');
+  assert.equal(await levels(server([...apart, own(second.host)], both), ['intruder']), 'for-now');
+});
+
+test('a key host on the server’s machine, or a copy of the seal there, earns no credit', async () => {
+  const parties = ['intruder', 'thief'];
+  for (const given of [
+    server(apart, { all: [{ ...remote, isLocal: true }], since: 0 }),
+    server(rented, { all: [{ host: HOST, isLocal: false }], since: 0 }),
+    server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy REMOVABLE_DISK/'] }),
+  ]) {
+    assert.equal(await levels(given, parties), 'for-ever for-ever');
+    assert.match((await ask(given, 'intruder')).warnings.join(), /protects nothing/);
+  }
+});
+
+test('after a move of the seal, only material from after a rotation counts', async () => {
+  const parties = ['intruder', 'thief', 'Acme'];
+  const since = kms.clock.time + 1;
+  kms.clock.time += 2;
+  const later = await newKey();
+  const moved = server(apart, { all: [remote] });
+  for (const subject of [KEY, later, 'way:customer-key'])
+    assert.equal(await levels(moved, parties, subject), 'for-ever for-ever for-ever');
+  assert.match((await ask(moved, 'intruder')).steps.join('\n'), /^.*rotate --permit\n.*\n.*create NEW_KEY/);
+
+  const rotated = server(apart, { all: [remote], since });
+  assert.equal(await levels(rotated, parties), 'for-ever for-ever for-ever');
+  assert.equal(await levels(rotated, parties, later), 'for-now for-now for-now');
+  const { because, steps } = await ask(rotated, 'intruder');
+  assert.match(because, /kept from when it had the seal/);
+  assert.equal(steps[0], 'lockholm key create NEW_KEY');
+});
+
+test('imported material earns no credit if another key had it before the rotation', async () => {
+  const material = randomBytes(32);
+  const importKey = async (bytes: Buffer) => {
+    const { KeyId } = await emptyKey();
+    await importInto(KeyId, bytes);
+    return KeyId;
+  };
+  await importKey(material);
+  const given = server(apart, { all: [remote], since: kms.clock.time + 1 });
+  kms.clock.time += 2;
+  assert.equal(await levels(given, ['intruder'], await importKey(material)), 'for-ever');
+  assert.equal(await levels(given, ['intruder'], await importKey(randomBytes(32))), 'for-now');
+});
+
+test('deleted material can be used through the key host while a backup has it', async () => {
+  const { KeyId } = await emptyKey();
+  await importInto(KeyId, randomBytes(32));
+  const backups = [backupAt(kms.clock.time)];
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  await runJobs();
+  const { level, next, after } = await ask({ ...server(), backups }, 'thief', KeyId);
+  assert.deepEqual([level, next, after?.level], ['for-now', 'Remove the earlier copies.', 'only-through']);
+  assert.equal(await levels(server(), ['thief'], KeyId), 'only-through');
+});
+
+test('a former key host keeps the material of its time', async () => {
+  const former = { host: '10.0.0.3', isLocal: false, until: kms.clock.time + 1 };
+  kms.clock.time += 2;
+  const later = await newKey();
+  const hosts = { all: [former, remote], since: 0 };
+  const parties = ['Swiss government', 'intruder'];
+  const declared = server([...apart, ...company('Alpine', 'CH', former.host)], hosts);
+  assert.equal(await levels(declared, parties), 'for-ever for-now');
+  assert.equal(await levels(server(apart, hosts), parties), 'for-ever for-ever');
+  assert.equal(await levels(server(apart, hosts), parties, later), 'no for-now');
+});
+
+test('a company that has run the key host keeps the seal, although it still runs the server', async () => {
+  const earlier = [...rented, declare('provider', { party: 'Acme', host: KEY_HOST })];
+  const history = [earlier, apart].map((facts, from) => ({ from, facts, event: '', ...machine }));
+  const given = { ...server(), sources: { declarations: async () => history } };
+  assert.equal(await levels(given, ['Acme', 'intruder']), 'for-ever for-now');
+});
+
+test('the next step against an intruder is a key host, unless only the operator could set one up', async () => {
+  const { next, steps, after } = await ask({ declared: rented }, 'intruder');
+  assert.equal(next, 'Move the seal to a key host and encrypt the data again under a new key.');
+  assert.equal(after?.level, 'for-now');
+  assert.match(steps.join('\n'), /^Consider the cost.*A thief.*seal move.*declare.*rotate --yes.*NEW_KEY/s);
+  assert.equal((await ask({ declared: rented }, 'intruder', 'way:default-key')).next, 'Move the seal to a key host.');
+  assert.doesNotMatch((await ask({ declared: rented }, 'thief')).steps.join(), /key host/);
+  assert.equal((await ask({ declared: [], sources: { viewer: ACCOUNT } }, 'intruder')).way, 'own-hsms');
+});
