@@ -5,6 +5,7 @@
 import type { Region } from '../../base/ids.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
+import { recordKeyHosts } from '../custody/records/key-hosts.ts';
 import type { EnsureAccount } from '../operator/accounts/ensure-account.ts';
 import { ensureAccount } from '../operator/accounts/ensure-account.ts';
 import { observeSeal } from '../operator/custody/key-hosts.ts';
@@ -25,7 +26,6 @@ import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
-import { recordKeyHosts } from '../custody/records/key-hosts.ts';
 import { lockholmService } from '../services/lockholm/index.ts';
 import { xksService } from '../services/xks/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';

@@ -41,6 +41,8 @@ export interface KeyHostOptions {
   role(): Role;
 }
 
+type KeyHostState = NonNullable<SealState['KeyHost']>;
+
 const HEARTBEAT_MS = 1000;
 /** With the heartbeat, this stays below the ten seconds that a call waits for an engine. */
 const ANSWER_MS = 7000;
@@ -57,11 +59,14 @@ export class KeyHostClient implements KeyBackend {
   #link: Connection | Obstacle;
   /** The last status. It outlasts the connection, so that the seal can be described during an outage. */
   #known: { readonly seal: SealReply; readonly keysId: string } | undefined;
+  /** Describes the last connection whose pre-shared key the key host has accepted. */
+  #accepted: KeyHostState;
 
   /** Starts to connect. */
   constructor(options: KeyHostOptions) {
     this.#options = options;
     this.#address = hostAndPort(options.address);
+    this.#accepted = { Address: this.#address, KeyId: '', IsLocal: false };
     this.#link = connecting(this.#address);
     void this.#stayConnected();
   }
@@ -139,7 +144,7 @@ export class KeyHostClient implements KeyBackend {
     if (this.#known === undefined) this.#requireConnection();
     const { seal } = assertDefined(this.#known, 'status of the key host');
     const Problem = this.obstacle?.message;
-    return { ...seal, KeyHost: { Address: this.#address, ...(Problem !== undefined && { Problem }) } };
+    return { ...seal, KeyHost: { ...this.#accepted, ...(Problem !== undefined && { Problem }) } };
   }
 
   #requireConnection(): Connection {
@@ -158,7 +163,7 @@ export class KeyHostClient implements KeyBackend {
   /** Every reply with a status passes through here, so that they are adopted in the order of their arrival. */
   async #adopt(reply: Promise<Status>): Promise<void> {
     const { seal, keysId, silent } = await reply;
-    const state = onKeyHost(JSON.parse(seal), this.#options.address.host, this.#address);
+    const state = onKeyHost(JSON.parse(seal), this.#options.address.host, this.#accepted);
     // A sealed key host does not know its keys yet, and they may turn out to be the same.
     this.#known = { seal: state, keysId: state.Sealed ? this.keysId : keysId };
     for (const engines of this.#engines) engines.noteSilent(silent);
@@ -183,6 +188,7 @@ export class KeyHostClient implements KeyBackend {
       using closing = new DisposableStack();
       const link = closing.adopt(await connect(address, key, this.#closing.signal), (open) => open.close());
       const hello = { server: serverName(data), role: roles.indexOf(role()) };
+      this.#accepted = { Address: this.#address, KeyId: link.keyId, IsLocal: link.isLocal };
       await this.#adopt(link.call('hello', hello, ANSWER_MS));
       this.#link = link;
       // The supervisor must see the obstacle before it sees any call fail because of it.
@@ -223,7 +229,7 @@ function changeSeal(link: Connection, request: SealRequest): Promise<Status> {
 }
 
 /** Puts the host before each path, so that none is mistaken for a file of this machine. */
-function onKeyHost(state: SealState, host: string, Address: string): SealState {
+function onKeyHost(state: SealState, host: string, KeyHost: KeyHostState): SealState {
   const remote = <File extends { readonly Path: string }>(file: File): File => ({
     ...file,
     Path: `${host}:${file.Path}`,
@@ -233,7 +239,7 @@ function onKeyHost(state: SealState, host: string, Address: string): SealState {
     Retired: state.Retired.map(remote),
     ...(state.Copies && { Copies: state.Copies.map(remote) }),
     ...(state.Next && { Next: remote(state.Next) }),
-    KeyHost: { Address },
+    KeyHost,
   };
 }
 

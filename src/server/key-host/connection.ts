@@ -1,6 +1,8 @@
 /** A server's end of one control connection to its key host, with the lanes that belong to it. */
 
+import { createHmac, createSecretKey } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
+import { isLoopback } from '../../base/net/loopback.ts';
 import { Link } from '../../base/wire/link.ts';
 import { connectToHost, KEY_HOST } from '../../keys/hsm-host/preshared-key.ts';
 import type { ListenAddress } from '../settings/settings.ts';
@@ -14,6 +16,10 @@ import {
 
 export interface Connection {
   readonly call: Link<KeyHostMessages, 'refused'>['call'];
+  /** Identifies the pre-shared key, and is not secret. */
+  readonly keyId: string;
+  /** Whether the key host has an address of this machine. */
+  readonly isLocal: boolean;
   /** Aborts when the connection has ended. Its lanes end with it. */
   readonly ended: AbortSignal;
   /** Resolves with a paused socket that leads to the engine of a ticket. */
@@ -29,13 +35,17 @@ export async function connect(address: ListenAddress, psk: Buffer, stop: AbortSi
   const ending = new AbortController();
   const ended = AbortSignal.any([stop, ending.signal]);
   const open = (identity: string) => connectToHost(address, { psk, identity }, KEY_HOST, ended);
-  const link = new Link(await open(CONTROL_IDENTITY), keyHostMessages, keyHostErrors, {
+  const socket = await open(CONTROL_IDENTITY);
+  const { remoteAddress = '', localAddress } = socket;
+  const link = new Link(socket, keyHostMessages, keyHostErrors, {
     closed: () => ending.abort(),
     deadlineMs: DEADLINE_MS,
     pauseWhenBlocked: false,
   });
   return {
     call: link.call.bind(link),
+    keyId: createHmac('sha256', createSecretKey(psk)).update('lockholm key id').digest('hex').slice(0, 16),
+    isLocal: remoteAddress === localAddress || isLoopback(remoteAddress.replace(/^::ffff:/, '')),
     ended,
     openLane: (ticket) => open(laneIdentity(ticket)),
     close: () => link.close(),

@@ -205,7 +205,7 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
   await s3.createBucket(object);
   await s3.putObject({ ...object, Body: 'text' });
   await run('lockholm backup create earlier');
-  // These are the steps against an intruder. steps.system.test.ts follows them on two machines.
+  // These are the steps of the way `own-hsms`. steps.system.test.ts follows them on two machines.
   await run(`lockholm key-store create NEW_STORE --secrets-on hsms
     lockholm key create NEW_KEY --key-store NEW_STORE
     lockholm key rekey s3://moved --key NEW_KEY

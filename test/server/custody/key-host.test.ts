@@ -8,6 +8,7 @@ import type { Machine } from '../../../src/server/custody/collect/sources.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
 import type { KeyHosts } from '../../../src/server/custody/records/key-hosts.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';
 import {
   backupAt,
@@ -23,6 +24,7 @@ import {
 
 const kms = await startKms();
 after(() => kms.stop());
+await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'first', created: 0 });
 const { emptyKey, importInto, runJobs } = importing(() => kms);
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
 const KEY = await newKey();
@@ -59,7 +61,13 @@ const levels = async (given: Given, parties: readonly string[], subject = KEY): 
 /** Returns the answers for the eight ways, by the id of the party. */
 async function compare(given: Given): Promise<Record<string, string>> {
   const { Parties, Ways } = await compareEncryption(sourcesOf(kms, given));
-  const short = { 'for-ever': 'ever', 'for-now': 'now', 'not-known': '?', 'only-through': 'through', no: 'no' };
+  const short = {
+    'for-ever': 'ever',
+    'for-now': 'now',
+    'not-known': '?',
+    'only-through': 'through',
+    no: 'no',
+  };
   const column = (index: number) => Ways.map(({ Ratings }) => short[Ratings[index]?.Level ?? 'not-known']);
   return Object.fromEntries(Parties.map(({ Actor }, index) => [Actor, column(index).join(' ')]));
 }
@@ -249,7 +257,10 @@ test('the next step against an intruder is a key host, unless only the operator 
   assert.equal(next, 'Move the seal to a key host and encrypt the data again under a new key.');
   assert.equal(after?.level, 'for-now');
   assert.match(steps.join('\n'), /^Consider the cost.*A thief.*seal move.*declare.*rotate --yes.*NEW_KEY/s);
-  assert.equal((await ask({ declared: rented }, 'intruder', 'way:default-key')).next, 'Move the seal to a key host.');
+  assert.equal(
+    (await ask({ declared: rented }, 'intruder', 'way:default-key')).next,
+    'Move the seal to a key host.',
+  );
   assert.doesNotMatch((await ask({ declared: rented }, 'thief')).steps.join(), /key host/);
   assert.equal((await ask({ declared: [], sources: { viewer: ACCOUNT } }, 'intruder')).way, 'own-hsms');
 });

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { AskCustodyResponse } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -18,6 +18,7 @@ const options = { skip: !canCreateMachines && 'needs root and iproute2, for netw
 
 const SUBJECT = 's3://papers';
 const SERVING = / serves http/;
+const COPY_KEY = 'cp service/seal/key-host-key ../first/key-host-key';
 const PUBLIC = '--listen 10.0.0.1:4566 --tls auto';
 
 /** A person with data on a server, and a second machine of their own. */
@@ -39,6 +40,10 @@ class Reader {
     this.#values = {
       SERVER_ADDRESS: server.address,
       HSM_ADDRESS: own.address,
+      KEY_HOST: own.address,
+      KEY_FILE: 'key-host-key',
+      SEAL_COPY: 'seal-copy',
+      RECOVERY_FOLDER: join(disk, 'key-host'),
       PROFILE: 'shop',
       YOUR_COUNTRY: 'DE',
       DATA_FOLDER: 'data',
@@ -88,6 +93,25 @@ class Reader {
     return levels.join(', ');
   }
 
+  /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
+  async moveToOwnHsms(): Promise<void> {
+    const { Ways }: CompareEncryptionResponse = JSON.parse(await this.#desk.run('lockholm custody compare --json'));
+    for (const step of Ways.find(({ Id }) => Id === 'own-hsms')?.Steps ?? assert.fail())
+      await this.#carryOut(this.#fillIn(step));
+    await this.#desk.run(`lockholm key rekey ${SUBJECT} --key NEW_KEY; lockholm admin storage erase`);
+  }
+
+  /** Reports a theft, and returns the server's list of what remains before and after a cut-off. */
+  async recoverKeyHost(): Promise<readonly string[]> {
+    const remaining = () => this.#server.run('lockholm custody report');
+    await this.#own.run('lockholm seal rotate --permit');
+    await this.#server.run('lockholm seal rotate --stolen --yes');
+    const before = await remaining();
+    await this.#own.run(`lockholm key cut-off; ${COPY_KEY}`);
+    await this.#server.run('until lockholm key list; do :; done');
+    return [before, await remaining()];
+  }
+
   #fillIn(step: string): string {
     return step.replace(/\b[A-Z][A-Z_\d]+\b/g, (word) => this.#values[word] ?? word);
   }
@@ -104,9 +128,14 @@ class Reader {
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
     [
-      /^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
+      /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
       () => {},
     ],
+    [/^Install Lockholm on a second machine.* as (\S+)\. /, (copy) => this.#own.run(`cp ../first/data/seal ${copy}`)],
+    [/^On the key host: (lockholm init .*)/, (init) => this.#startKeyHost(init)],
+    [/^On the key host: (.*)/, (command) => this.#own.run(command)],
+    [/^Make sure that it runs. Copy its pre-shared key/, () => this.#own.run(COPY_KEY).then(this.#stopServer)],
+    [/^Start the server\.$/, () => this.restart(this.#flags)],
     [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
     [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
     [
@@ -137,6 +166,12 @@ class Reader {
     [/^Start Lockholm in that folder, with HTTPS \((.*?)\) .* bucket/, (tls) => this.#startOwnServer(tls)],
     [/^Copy the data to that server, and delete it here/, () => this.#moveData()],
   ];
+
+  async #startKeyHost(init: string): Promise<void> {
+    await this.#own.run(`${init} --folder service`);
+    this.#own.env.LOCKHOLM_CONFIG = 'service/lockholm.yaml';
+    await this.#own.start('key host', / keeps keys at /);
+  }
 
   async #createAgeKeys(): Promise<void> {
     for (const person of [1, 2, 3]) {
@@ -184,17 +219,30 @@ async function startReader(closing: AsyncDisposableStack, flags: string, setUp: 
 }
 
 test(
-  'on a laptop, following the advice against an intruder and a thief comes to an end',
+  'on a laptop with HSMs elsewhere, following the advice against a thief comes to an end',
   options,
   async () => {
     await using closing = new AsyncDisposableStack();
     const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
     await reader.storeData();
     assert.equal(await reader.follow('US government'), 'no');
-    assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+    await reader.moveToOwnHsms();
+    assert.equal(await reader.follow('intruder'), 'for-now');
     assert.match(await reader.follow('thief'), /only-through$/);
   },
 );
+
+test('the advice against an intruder moves existing data under a key host', options, async () => {
+  await using closing = new AsyncDisposableStack();
+  const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
+  await reader.storeData();
+  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+  assert.equal(await reader.follow('US government'), 'no');
+  assert.equal(await reader.follow('thief'), 'for-now');
+  const [before, after] = await reader.recoverKeyHost();
+  assert.match(before ?? '', /pre-shared key of 10\.0\.0\.2/);
+  assert.doesNotMatch(after ?? '', /pre-shared key of/);
+});
 
 test('on a rented server, following the advice against a government comes to an end', options, async () => {
   await using closing = new AsyncDisposableStack();

@@ -38,7 +38,9 @@ export async function collectEvidence(
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const hsms = supposeHsms(sources.hsm, sources.now, stores);
     const { machine, people } = shared.custodianContext;
-    const server = subject.supposed?.hasKeyHost ? shared.withMachine(supposeKeyHost(machine, people)) : shared;
+    const server = subject.supposed?.hasKeyHost
+      ? shared.withMachine(supposeKeyHost(machine, people))
+      : shared;
     const collector = server.withHsms(subject.supposed?.hasQuorum ? supposeQuorum(hsms) : hsms);
     const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);

@@ -13,7 +13,7 @@ const CONSIDER_COST =
 const MOVE_SEAL = [
   'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
   'On the key host: lockholm init --as-key-host --existing-seal SEAL_COPY --key-host-allow SERVER_ADDRESS --recovery-folder RECOVERY_FOLDER',
-  'Copy the pre-shared key that it names to the server as KEY_FILE, and stop the server.',
+  'Make sure that it runs. Copy its pre-shared key to the server as KEY_FILE, outside the data folder, and stop the server.',
   'lockholm seal move --key-host KEY_HOST:4571 --key-host-key KEY_FILE --yes',
   'Start the server.',
 ];
@@ -23,7 +23,11 @@ const LEAVE_SERVER =
 
 const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/operate/key-host.md.';
 
-const ROTATE = ['On the key host: lockholm seal rotate --permit', ROTATE_SEAL];
+const ROTATE = [
+  'On the key host: lockholm seal rotate --permit',
+  ROTATE_SEAL,
+  'Copy the key host’s new seal to its recovery folder, and keep the earlier one there. Never connect that disk to the server.',
+];
 
 /** Returns the steps after which the key host protects new material. There are none if it does already. */
 export function keyHostSteps(machine: Machine, people: People) {

@@ -6,7 +6,15 @@
 import type { Step } from '../../../custody/explain.ts';
 import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
 import type { Judged } from '../../../custody/judge.ts';
-import { BEFORE_KEY_HOST, credentialName, KEY_HOST, KEY_HOST_KEY, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../../../custody/names.ts';
+import {
+  BEFORE_KEY_HOST,
+  credentialName,
+  KEY_HOST,
+  KEY_HOST_KEY,
+  SECRETS_COPY,
+  SECRETS_FOLDER,
+  UNENCRYPTED,
+} from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath, AccessStep } from '../collect/access-path.ts';
 

@@ -14,7 +14,14 @@
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
-import { COMMAND, credentialName, FRONT, KEY_HOST_KEY, SECRETS_FOLDER, SESSION_KEY } from '../../../custody/names.ts';
+import {
+  COMMAND,
+  credentialName,
+  FRONT,
+  KEY_HOST_KEY,
+  SECRETS_FOLDER,
+  SESSION_KEY,
+} from '../../../custody/names.ts';
 import { isOnYourMachine } from '../../../custody/set-up-words.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';

@@ -42,7 +42,9 @@ export const engineHostOf = (machine: Machine): string =>
 
 /** Returns the parties that are declared as root or provider of a machine. */
 const partiesAt = (people: People, host: string): readonly string[] =>
-  [...people.each('root'), ...people.each('provider')].flatMap((fact) => (fact.host === host ? fact.party : []));
+  [...people.each('root'), ...people.each('provider')].flatMap((fact) =>
+    fact.host === host ? fact.party : [],
+  );
 
 export const isDeclared = ({ host }: KeyHost, people: People): boolean => partiesAt(people, host).length > 0;
 
@@ -69,7 +71,14 @@ export const keyHostMachineFacts = (people: People, machine: Machine): readonly 
     return [
       ...withBasis(
         recorded('store'),
-        { fact: 'proc', process: ENGINE, role: KEY_HOST, host, user: `of the key host ${host}`, state: 'run' },
+        {
+          fact: 'proc',
+          process: ENGINE,
+          role: KEY_HOST,
+          host,
+          user: `of the key host ${host}`,
+          state: 'run',
+        },
         { fact: 'place', place, kind: REMOTE_SERVICE, host },
         ...(needsQuorum ? [] : [{ fact: 'stored', secret: SEAL, place, under: CLEAR } as const]),
       ),

@@ -16,7 +16,12 @@ import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
 /** The secrets that files of the settings can have, other than the seal. */
-export type FileSecret = 'bucket-credentials' | 'database-password' | 'volume-host-key' | 'key-host-key' | 'init-material';
+export type FileSecret =
+  | 'bucket-credentials'
+  | 'database-password'
+  | 'volume-host-key'
+  | 'key-host-key'
+  | 'init-material';
 
 export interface Machine {
   readonly host: string;

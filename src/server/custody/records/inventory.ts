@@ -58,7 +58,13 @@ export type TrackedKind = keyof typeof trackedSecrets;
  * secret can obtain this one, and they gain nothing more from it. collect/machine.ts has the facts of the
  * seal, collect/key-hosts.ts those of a pre-shared key, and collect/hsm.ts those of an HSM's storage key and unlock code.
  */
-type Entry = TrackedKind | 'seal' | 'key-host-key' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
+type Entry =
+  | TrackedKind
+  | 'seal'
+  | 'key-host-key'
+  | 'hsm-storage-key'
+  | 'hsm-unlock-code'
+  | { readonly harmless: string };
 
 const noContent = { harmless: 'It opens headers, metadata and lists of parts, but no content.' };
 const bucketLayer = {

@@ -116,7 +116,11 @@ async function withObservation(
 /** If the data has been served before, that was without a key host, because there would be a row. */
 async function firstRow(rows: Rows, generation: number): Promise<KeyHostsRow> {
   const isNew = (await declarationsIn(rows)).length === 0;
-  return { hosts: [], stolenKeys: [], ...(isNew ? { lastOnServer: 0, since: 0 } : { lastOnServer: generation }) };
+  return {
+    hosts: [],
+    stolenKeys: [],
+    ...(isNew ? { lastOnServer: 0, since: 0 } : { lastOnServer: generation }),
+  };
 }
 
 type HostsAndKeys = Pick<KeyHostsRow, 'hosts' | 'stolenKeys'>;

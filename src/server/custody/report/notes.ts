@@ -13,7 +13,14 @@ import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { factsOfKind, TENANT } from '../../../custody/facts.ts';
-import { BEFORE_KEY_HOST, credentialName, devicePinName, KEY_HOST_KEY, sseS3Name, XKS_PROVIDER } from '../../../custody/names.ts';
+import {
+  BEFORE_KEY_HOST,
+  credentialName,
+  devicePinName,
+  KEY_HOST_KEY,
+  sseS3Name,
+  XKS_PROVIDER,
+} from '../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
@@ -120,7 +127,9 @@ function keyHostNotes({ facts: { facts } }: Collected): readonly string[] {
   return [
     `${ASSUMES} ${KEY_HOST_IS_SAFE} ${PROTECTS_ONLY_KEYS}`,
     ...(stored.some(({ place }) => place === BEFORE_KEY_HOST)
-      ? ['The key host does not protect it: it has key material from a time when the server had the root key.']
+      ? [
+          'The key host does not protect it: it has key material from a time when the server had the root key.',
+        ]
       : []),
   ];
 }

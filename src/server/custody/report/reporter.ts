@@ -321,7 +321,11 @@ export class Reporter {
         return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
-      caveats: [...keyHostCaveats(standing), ...(isWhatIf ? [] : aboutThief), ...caveatsOf(answer.level, found, collected, collector)],
+      caveats: [
+        ...keyHostCaveats(standing),
+        ...(isWhatIf ? [] : aboutThief),
+        ...caveatsOf(answer.level, found, collected, collector),
+      ],
       notes: [
         ...(isWhatIf ? aboutThief : []),
         ...witnessNotes(answer.noticed, log, this.#parts.now()),

@@ -19,7 +19,8 @@ export function supposeKeyHost(
   const { nodes, keyHosts } = machine;
   const others = keyHosts?.all.filter((each) => !isOnServer(each, machine)) ?? [];
   const hasOne = presentKeyHosts(machine).some((each) => others.includes(each));
-  const moved = ({ earlierSealSteps: _, ...seal }: Machine['seal']) => ({ ...seal, isOnKeyHost: true }) as const;
+  const moved = ({ earlierSealSteps: _, ...seal }: Machine['seal']) =>
+    ({ ...seal, isOnKeyHost: true }) as const;
   const supposed: Machine = {
     ...machine,
     seal: moved(machine.seal),

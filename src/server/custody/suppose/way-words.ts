@@ -137,6 +137,10 @@ const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] 
 /** The declaration comes first, because the answers assume the worst about the time before it. */
 const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
   `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
-  ...(hasKeyHost ? ['Set up a key host for it on a second machine of yours, and declare that too: docs/operate/key-host.md.'] : []),
+  ...(hasKeyHost
+    ? [
+        'Set up a key host for it on a second machine of yours, and declare that too: docs/operate/key-host.md.',
+      ]
+    : []),
   'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
 ];

@@ -35,7 +35,6 @@ const settingFiles = {
   backup: 'collected',
   loneSnapshots: 'collected',
   recoveryFolder: 'collected',
-  keyHostKey: 'collected',
   seal: 'collected',
   sealCommand: 'collected',
   sealPkcs11: 'collected',
@@ -43,6 +42,7 @@ const settingFiles = {
   objectsCredentials: 'bucket-credentials',
   storePasswordFile: 'database-password',
   volumeHostKey: 'volume-host-key',
+  keyHostKey: 'key-host-key',
   init: 'init-material',
   tlsKey,
   xksTlsKey: tlsKey,
@@ -93,6 +93,7 @@ const isUsed: Readonly<Record<SecretSetting, (settings: Settings) => boolean>> =
   objectsCredentials: ({ objects }) => objects !== null,
   storePasswordFile: ({ store }) => store !== null,
   volumeHostKey: ({ volumeHost }) => volumeHost !== null,
+  keyHostKey: ({ keyHost }) => keyHost !== null,
   init: ({ init }) => init !== null && hasSecrets(init),
 };
 
