@@ -46,8 +46,9 @@ export const sealShape = structure(
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
     /**
      * Set on a server whose seal is on a key host. All paths then have the form `HOST:/path`. With `Problem`,
-     * the key host is unavailable, and the rest is the last known state. `KeyId` identifies the pre-shared key,
-     * and is not secret. `IsLocal` means that the key host was reached at an address of the server's machine.
+     * the key host is unavailable, and the rest is the last known state. `KeyId` identifies the pre-shared
+     * key, and is not secret. `IsLocal` means that the key host was reached at an address of the server's
+     * machine.
      */
     KeyHost: structure({ Address: text, KeyId: text, IsLocal: flag, Problem: text }, ['Problem']),
     /** On a key host, the first generation whose root key was created on one. A moved seal has none yet. */

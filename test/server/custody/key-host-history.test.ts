@@ -9,7 +9,8 @@ import {
 } from '../../../src/server/custody/records/key-hosts.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { settingTable } from '../../../src/server/platform/database/table.ts';
-import { startKms } from '../../support/kms.ts';
+import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
 import { declare, machine, reporterOf } from './collected.ts';
 
 type KeyHost = Partial<NonNullable<SealObservation['keyHost']>>;
@@ -80,6 +81,7 @@ test('after a theft, the thief can use new keys until the pre-shared key is repl
   await recordStolenSealEnded(rows, async () => ({ rotated: 200 }));
   // The key was replaced before the report, which may still be before the theft.
   await start(2, { keyId: 'second' });
+  await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'later', created: 300 });
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
   async function stateWith(keyHost: KeyHost): Promise<string> {
     const keyHosts = (await readKeyHosts(rows, observe(2, keyHost))) ?? assert.fail();

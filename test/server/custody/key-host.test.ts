@@ -60,7 +60,7 @@ const levels = async (given: Given, parties: readonly string[], subject = KEY): 
 
 /** Returns the answers for the eight ways, by the id of the party. */
 async function compare(given: Given): Promise<Record<string, string>> {
-  const { Parties, Ways } = await compareEncryption(sourcesOf(kms, given));
+  const { Parties, Ways } = await compareEncryption({ ...sourcesOf(kms, given), viewer: ACCOUNT });
   const short = {
     'for-ever': 'ever',
     'for-now': 'now',
@@ -198,7 +198,10 @@ test('after a move of the seal, only material from after a rotation counts', asy
   const moved = server(apart, { all: [remote] });
   for (const subject of [KEY, later, 'way:customer-key'])
     assert.equal(await levels(moved, parties, subject), 'for-ever for-ever for-ever');
-  assert.match((await ask(moved, 'intruder')).steps.join('\n'), /^.*rotate --permit\n.*\n.*create NEW_KEY/);
+  assert.match(
+    (await ask(moved, 'intruder')).steps.join('\n'),
+    /^On the key host: .*rotate --permit.*create NEW_KEY/s,
+  );
 
   const rotated = server(apart, { all: [remote], since });
   assert.equal(await levels(rotated, parties), 'for-ever for-ever for-ever');

@@ -95,7 +95,9 @@ class Reader {
 
   /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
   async moveToOwnHsms(): Promise<void> {
-    const { Ways }: CompareEncryptionResponse = JSON.parse(await this.#desk.run('lockholm custody compare --json'));
+    const { Ways }: CompareEncryptionResponse = JSON.parse(
+      await this.#desk.run('lockholm custody compare --json'),
+    );
     for (const step of Ways.find(({ Id }) => Id === 'own-hsms')?.Steps ?? assert.fail())
       await this.#carryOut(this.#fillIn(step));
     await this.#desk.run(`lockholm key rekey ${SUBJECT} --key NEW_KEY; lockholm admin storage erase`);
@@ -131,10 +133,16 @@ class Reader {
       /^(?:Install Lockholm on a machine|Copy the key host’s new seal|Copy your AWS profile|Delete any older versions|Move all of|Consider the cost|Attach that disk)/,
       () => {},
     ],
-    [/^Install Lockholm on a second machine.* as (\S+)\. /, (copy) => this.#own.run(`cp ../first/data/seal ${copy}`)],
+    [
+      /^Install Lockholm on a second machine.* as (\S+)\. /,
+      (copy) => this.#own.run(`cp ../first/data/seal ${copy}`),
+    ],
     [/^On the key host: (lockholm init .*)/, (init) => this.#startKeyHost(init)],
     [/^On the key host: (.*)/, (command) => this.#own.run(command)],
-    [/^Make sure that it runs. Copy its pre-shared key/, () => this.#own.run(COPY_KEY).then(this.#stopServer)],
+    [
+      /^Make sure that it runs. Copy its pre-shared key/,
+      () => this.#own.run(COPY_KEY).then(this.#stopServer),
+    ],
     [/^Start the server\.$/, () => this.restart(this.#flags)],
     [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
     [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],

@@ -182,7 +182,10 @@ export function requireQuorum({ collected }: Situation): readonly Remedy[] {
   return advice ? [{ ...advice, changeSubject }] : [];
 }
 
-/** Returns the remedy after which root on the server cannot take new material. Only the operator can follow it. */
+/**
+ * Returns the remedy after which root on the server cannot take new material. Only the operator can follow
+ * it.
+ */
 export function useKeyHost({ machine, people, audience }: Situation): readonly Remedy[] {
   const advice = keyHostSteps(machine, people);
   const changeSubject = (found: FoundSubject) => ({

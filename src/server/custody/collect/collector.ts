@@ -112,7 +112,9 @@ export class Collector {
     return new Collector({ ...this.#sources, hsm }, this.#common);
   }
 
-  /** Returns a collector for another description of the server, with these declarations besides the real ones. */
+  /**
+   * Returns a collector for another description of the server, with these declarations besides the real ones.
+   */
   withMachine({ machine, declared }: Pick<Common, 'machine' | 'declared'>): Collector {
     const common = this.#common;
     const added = { people: common.people.with(declared), declared: [...common.declared, ...declared] };

@@ -1,9 +1,9 @@
 /**
  * The facts of a server whose seal and engines are on a key host: docs/reference/custody.md, "A key host".
  *
- * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts` omits
- * those only if `hasEnginesElsewhere`. Everything in this file adds access, so it applies to an undeclared key
- * host too:
+ * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts`
+ * omits those only if `hasEnginesElsewhere`. Everything in this file adds access, so it applies to an
+ * undeclared key host too:
  *
  * - The key host's own root and provider have the keys.
  * - The pre-shared key lies on the server, and its holder can do all that the server can.
@@ -20,6 +20,7 @@ import {
   KEY_HOST,
   KEY_HOST_KEY,
   keyHostName,
+  PAST_THIEF,
   SEAL,
 } from '../../../custody/names.ts';
 import { World } from '../../../custody/rules/clause.ts';
@@ -108,10 +109,11 @@ export function keyHostAccessFacts(
     ...key,
     materials: key.materials.filter(({ id, backend }) => backend === 'engine' && stored.has(id)),
   }));
+  const hosts = presentKeyHosts(context.machine);
+  const opened = openedFacts(context, keys, facts);
   return [
-    ...(presentKeyHosts(context.machine).length === 0
-      ? []
-      : [...useFacts(context, withCopies), ...openedFacts(context, keys, facts)]),
+    ...(hosts.length === 0 ? [] : [...useFacts(context, withCopies), ...opened]),
+    ...(hosts.some(({ isKeyStolen }) => isKeyStolen) ? stolenKeyFacts(opened) : []),
     ...withCopies.flatMap((key) => key.materials.flatMap((each) => earlierMachineFacts(context, key, each))),
     ...formerAdministratorFacts(context),
   ];
@@ -140,8 +142,8 @@ const useFacts = (context: Context, keys: readonly KeyHistory[]): readonly Fact[
 ];
 
 /**
- * The key host keeps only the domain keys and the engines' material from the server. So the pre-shared key opens
- * every other secret that is stored under the seal, such as a key store's password or the files of an
+ * The key host keeps only the domain keys and the engines' material from the server. So the pre-shared key
+ * opens every other secret that is stored under the seal, such as a key store's password or the files of an
  * unattended HSM. A kind of secret that is added later counts too.
  */
 function openedFacts(context: Context, keys: readonly KeyHistory[], facts: readonly Fact[]): readonly Fact[] {
@@ -154,7 +156,17 @@ function openedFacts(context: Context, keys: readonly KeyHistory[], facts: reado
     .map((fact) => ({ ...fact, under: KEY_HOST_KEY, basis: servesEveryHolder(context) }));
 }
 
-/** Whether the material existed before a time. That of a key which a question supposes is yet to be created. */
+/** The thief of a reported copy is assumed to get the stored files again, as in theft.ts. */
+const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
+  withBasis(
+    assumed('the pre-shared key was in use when a theft was reported'),
+    { fact: 'keeper', party: PAST_THIEF, secret: KEY_HOST_KEY },
+    ...factsOfKind(opened, 'stored').map(({ place }) => ({ fact: 'reader', party: PAST_THIEF, place }) as const),
+  );
+
+/**
+ * Whether the material existed before a time. That of a key which a question supposes is yet to be created.
+ */
 function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHistory, time: number): boolean {
   if (isSupposed && record === undefined) return false;
   // The lineage of a replica begins later than its material.
@@ -162,7 +174,9 @@ function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHis
   return Math.min(created, material.storagePeriods[0]?.begin.time ?? 0) <= time;
 }
 
-/** Puts a copy of the material on each machine that had the root key while it existed, but has no engine now. */
+/**
+ * Puts a copy of the material on each machine that had the root key while it existed, but has no engine now.
+ */
 function earlierMachineFacts(
   { machine, people }: Context,
   key: KeyHistory,
@@ -191,8 +205,8 @@ function earlierMachineFacts(
 }
 
 /**
- * A party that has left a key host, but still has access to the server, is not a former party to rule 22. So it
- * counts as a keeper of the seal.
+ * A party that has left a key host, but still has access to the server, is not a former party to rule 22. So
+ * it counts as a keeper of the seal.
  */
 function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly Fact[] {
   const atKeyHosts = ({ people }: AccessPeriod) =>

@@ -36,7 +36,9 @@ export interface Machine {
     /** Whether the file exists now. It can be removed once the server has started. */
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
-    /** Set if this machine uses a key host. `earlierSealSteps` then remove the copies of a seal from this one. */
+    /**
+     * Set if this machine uses a key host. `earlierSealSteps` then remove the copies of a seal from this one.
+     */
     readonly isOnKeyHost?: true;
     /**
      * The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain

@@ -6,15 +6,13 @@
 import { recorded, toIsoTime, withBasis } from '../../../custody/basis.ts';
 import { ASK_OPERATOR, NEW_DATA } from '../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../custody/facts.ts';
-import { credentialName, KEY_HOST_KEY, PAST_THIEF, UNENCRYPTED } from '../../../custody/names.ts';
+import { credentialName, PAST_THIEF, UNENCRYPTED } from '../../../custody/names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { AccountCredentials } from './credentials.ts';
 import type { Disks } from './disks.ts';
-import { presentKeyHosts } from './key-hosts.ts';
 import type { Question } from './question.ts';
 import type { Related } from './related.ts';
 import type { StoredSecret } from './secrets.ts';
-import type { Machine } from './sources.ts';
 import type { Stolen } from './stolen.ts';
 
 /** Stands for the keys of single objects and volumes that the thief has, whatever protects them now. */
@@ -23,7 +21,6 @@ const STOLEN_DATA_KEY = 'stolen-data-key';
 interface TheftContext {
   readonly rows: Rows;
   readonly disks: Disks;
-  readonly machine: Machine;
   readonly related: Related;
   readonly secrets: readonly StoredSecret[];
   /** Every account that can reach the subject. */
@@ -39,9 +36,7 @@ const doubt = (because: string, settle: string): FactWithoutBasis => ({
 });
 
 export async function theftFacts(stolen: Stolen, context: TheftContext): Promise<readonly Fact[]> {
-  const { machine, related, secrets, accounts } = context;
-  // The key host decrypts every password for the holder of its pre-shared key.
-  const hasKeyHost = presentKeyHosts(machine).some(({ isKeyStolen }) => isKeyStolen);
+  const { related, secrets, accounts } = context;
   const materials = related.keys.flatMap((key) =>
     key.materials.filter(
       (each) => each.id === UNENCRYPTED || (!key.isSupposed && stolen.hasMaterial(key, each)),
@@ -49,13 +44,12 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
   );
   const passwords = secrets.filter(
     ({ kind, periods }) =>
-      kind === 'store-credential' && (hasKeyHost || periods.some(({ begin }) => begin.time < stolen.before)),
+      kind === 'store-credential' && periods.some(({ begin }) => begin.time < stolen.before),
   );
   return withBasis(
     recorded('store', `the theft that was reported on ${toIsoTime(stolen.theft.reported)}`),
     { fact: 'party', party: PAST_THIEF, kind: PAST_THIEF, owner: 'nobody' },
     ...materials.map(({ id }) => keeps(id)),
-    ...(hasKeyHost ? [keeps(KEY_HOST_KEY)] : []),
     ...passwords.map(({ name }) => keeps(name)),
     ...accounts.flatMap((account) => credentialFacts(stolen, account)),
     ...(await contentFacts(stolen, context)),

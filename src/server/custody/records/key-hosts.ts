@@ -1,5 +1,6 @@
 /**
- * The history of a server's key hosts: the row `setting/key-hosts`. A server that has never had one has no row.
+ * The history of a server's key hosts: the row `setting/key-hosts`. A server that has never had one has no
+ * row.
  *
  * The present settings are not enough for the report. A machine that once had the root key may have kept it,
  * so a key host protects only material that was created under a root key which no server has seen. The seal
@@ -126,8 +127,9 @@ async function firstRow(rows: Rows, generation: number): Promise<KeyHostsRow> {
 type HostsAndKeys = Pick<KeyHostsRow, 'hosts' | 'stolenKeys'>;
 
 /**
- * The time of a theft is not known, so the first pre-shared key that is seen after its report counts as stolen.
- * A key host that first appears after the theft's rotation has no part in that theft, unless it reuses a key.
+ * The time of a theft is not known, so the first pre-shared key that is seen after its report counts as
+ * stolen. A key host that first appears after the theft's rotation has no part in that theft, unless it
+ * reuses a key.
  */
 function withOwnHost(
   { hosts, stolenKeys }: HostsAndKeys,

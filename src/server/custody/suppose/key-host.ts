@@ -9,8 +9,8 @@ import type { Machine } from '../collect/sources.ts';
 const NEW_HOST = { host: 'the new key host', isLocal: false };
 
 /**
- * Returns the server once it has a declared key host on another machine, and no copy of the seal. `declared` has
- * the declarations that this needs. If the seal must be rotated first, no existing material earns credit.
+ * Returns the server once it has a declared key host on another machine, and no copy of the seal. `declared`
+ * has the declarations that this needs. If the seal must be rotated first, no existing material earns credit.
  */
 export function supposeKeyHost(
   machine: Machine,
