@@ -160,9 +160,7 @@ export class KeyHostClient implements KeyBackend {
     });
   }
 
-  /**
-   * Every reply with a status passes through here, so that they are adopted in the order of their arrival.
-   */
+  /** Every reply with a status passes through here, so that they are adopted in the order of their arrival. */
   async #adopt(reply: Promise<Status>): Promise<void> {
     const { seal, keysId, silent } = await reply;
     const state = onKeyHost(JSON.parse(seal), this.#options.address.host, this.#accepted);
