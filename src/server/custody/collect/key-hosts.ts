@@ -161,7 +161,9 @@ const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
   withBasis(
     assumed('the pre-shared key was in use when a theft was reported'),
     { fact: 'keeper', party: PAST_THIEF, secret: KEY_HOST_KEY },
-    ...factsOfKind(opened, 'stored').map(({ place }) => ({ fact: 'reader', party: PAST_THIEF, place }) as const),
+    ...factsOfKind(opened, 'stored').map(
+      ({ place }) => ({ fact: 'reader', party: PAST_THIEF, place }) as const,
+    ),
   );
 
 /**
