@@ -10,12 +10,20 @@ import {
   problem,
 } from './doctor/check.ts';
 import { dataChecks } from './doctor/data.ts';
+import { checksOfKeyHost, checksWithKeyHost } from './doctor/key-host.ts';
 import { operationChecks } from './doctor/operation.ts';
 import { EXIT_FAILURE } from './failure.ts';
+import { isKeyHostFile } from './key-host/machine.ts';
 import { print, printJson, printLines } from './output.ts';
 import { addServerOptions, givenFlags } from './program.ts';
 
-const checks: Readonly<Record<string, Check>> = { ...operationChecks, ...dataChecks, ...accessChecks };
+const serverChecks = { ...operationChecks, ...dataChecks, ...accessChecks };
+const names = Object.keys({ ...serverChecks, ...checksOfKeyHost });
+
+function checksFor({ file, settings }: Checkup): Readonly<Record<string, Check>> {
+  if (settings.keyHost !== null) return { ...serverChecks, ...checksWithKeyHost };
+  return isKeyHostFile(file) ? checksOfKeyHost : serverChecks;
+}
 
 type NamedFinding = Finding & { readonly Check: string };
 
@@ -23,9 +31,9 @@ type NamedFinding = Finding & { readonly Check: string };
 export function registerDoctor(program: Command, parts: DoctorParts): void {
   addServerOptions(program.command('doctor'))
     .summary('check that a server is fit for real data')
-    .description('check that a server is fit for real data, also while it is down; changes nothing')
+    .description('check that a server or key host is fit for real data, also while it is down; changes nothing')
     .addOption(
-      new Option('--accept <checks...>', 'show their problems, but do not fail').choices(Object.keys(checks)),
+      new Option('--accept <checks...>', 'show their problems, but do not fail').choices(names),
     )
     .addHelpText(
       'after',
@@ -46,7 +54,7 @@ export async function runChecks(
   accepted: readonly string[],
 ): Promise<readonly NamedFinding[]> {
   const all: NamedFinding[] = [];
-  for (const [Check, check] of Object.entries(checks)) {
+  for (const [Check, check] of Object.entries(checksFor(checkup))) {
     const found = await Promise.try(check, checkup).catch((error: unknown) =>
       problem(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
     );

@@ -1,13 +1,16 @@
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { addShareOption, givenShares } from './backup/bucket.ts';
 import { parseInstant } from './backup/restore.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { terminal } from './hsm/prompt.ts';
 import { completeAnswers, readAnswers } from './init/answers.ts';
+import { createKeyHost, restoreKeyHost } from './init/key-host.ts';
 import { layoutFor } from './init/layout.ts';
 import { planServer } from './init/plan.ts';
 import {
+  checkKeyHost,
   checkPlan,
   checkSite,
   requireFreePorts,
@@ -15,6 +18,8 @@ import {
   writtenSettings,
 } from './init/preflight.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
+import { SETTINGS_COPY } from './init/recovery-folder.ts';
+import { sealOrKey } from './init/service.ts';
 import { nodeSteps, runSteps, serverSteps } from './init/steps.ts';
 import {
   showCostOfSeal,
@@ -24,6 +29,7 @@ import {
   showSharedDisks,
   startCommand,
 } from './init/summary.ts';
+import { isKeyHostFile } from './key-host/machine.ts';
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
@@ -41,6 +47,8 @@ export function registerInit(program: Command): void {
     .option('--answers <file>', 'answers as YAML, by the names of these flags')
     .option('--dry-run', 'check the answers and show what would be written')
     .option('--another-node', 'set up a further node, from copies of the first one’s settings and seal')
+    .option('--as-key-host', 'set up a key host in place of a server: docs/operate/key-host.md')
+    .option('--existing-seal <file>', 'with --as-key-host: copy this seal in place of creating one')
     .option('--restore <recovery-folder>', 'replace a lost machine: docs/operate/lost-machines.md')
     .option('--at <time>', 'with --restore: go back to the last point up to this time', parseInstant)
     .addHelpText(
@@ -51,16 +59,27 @@ export function registerInit(program: Command): void {
   const command = addShareOption(withOwn);
   for (const { key, takes, text } of questions) command.option(`--${key} ${takes}`, text);
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
-  command.action(async ({ dryRun = false, anotherNode, restore, at, share }) => {
+  command.action(async ({ dryRun = false, anotherNode, asKeyHost, existingSeal, restore, at, share }) => {
     refuseArguments(command.args);
     const flags = givenFlags(command);
     const given = readAnswers(
       Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
     );
+    if (existingSeal !== undefined && (!asKeyHost || restore !== undefined))
+      throw new Failure('--existing-seal needs --as-key-host, without --restore.', EXIT_USAGE);
+    const restoresKeyHost = restore !== undefined && isKeyHostFile(join(restore, SETTINGS_COPY));
+    if (asKeyHost || restoresKeyHost) {
+      if (anotherNode || at !== undefined || share !== undefined)
+        throw new Failure('--another-node, --at and --share are not for a key host.', EXIT_USAGE);
+      if (restoresKeyHost) return restoreKeyHost(restore, given, dryRun);
+      if (restore === undefined) return createKeyHost(given, existingSeal, dryRun);
+      throw new Failure(`${restore} is not the recovery folder of a key host.`, EXIT_USAGE);
+    }
     if (restore !== undefined) {
       // This loads the services, which a new server needs only in its own process.
       const { restoreServer } = await import('./init/restore.ts');
-      return restoreServer(restore, given, { isDryRun: dryRun, at, findShares: givenShares(command) });
+      const shares = { findShares: givenShares(command), hasShares: share !== undefined };
+      return restoreServer(restore, given, { isDryRun: dryRun, at, ...shares });
     }
     if (at !== undefined || share !== undefined)
       throw new Failure('--at and --share need --restore.', EXIT_USAGE);
@@ -76,6 +95,8 @@ function refuseArguments([first]: readonly string[]): void {
 
 async function createServer(given: Answers, isDryRun: boolean): Promise<void> {
   const { settings, unit } = layoutFor(given.folder);
+  if (isKeyHostFile(settings))
+    throw new Failure(`${settings} belongs to a key host. Set up its server on another machine.`, EXIT_USAGE);
   if (existsSync(settings) && existsSync(unit)) {
     if (Object.keys(given).some((key) => key !== 'folder'))
       requireSameAnswers(planServer(await completeAnswers(given, terminal)));
@@ -109,9 +130,11 @@ async function addNode({ folder, ...others }: Answers, isDryRun: boolean): Promi
     throw refusal(`needs a copy of the first node’s settings in ${layout.settings}`);
   const site = { layout, settings: writtenSettings(layout) };
   if (site.settings.store === null) throw refusal(`needs a database, but ${layout.settings} has no store`);
-  if (!existsSync(site.settings.seal))
-    throw refusal(`needs a copy of the first node’s seal in ${site.settings.seal}`);
+  const secret = site.settings.keyHost === null ? 'first node’s seal' : 'key host’s pre-shared key';
+  if (!existsSync(sealOrKey(site.settings)))
+    throw refusal(`needs a copy of the ${secret} in ${sealOrKey(site.settings)}`);
   checkSite(site);
+  await checkKeyHost(site);
   if (!existsSync(layout.unit)) await requireFreePorts(site);
   await runSteps(nodeSteps(site), isDryRun);
   if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);

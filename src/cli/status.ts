@@ -85,6 +85,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['certificates', ...status.Certificates.map(({ Use, Expires }) => `${Use} until ${Expires}`)],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
+  ['key host', ...keyHostText(status)],
   ['sandbox', ...sandboxText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
@@ -146,7 +147,13 @@ function backupText({ Backup }: Status): readonly string[] {
   ];
 }
 
-function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
+function keyHostText({ SealState: { KeyHost } }: Status): readonly string[] {
+  if (KeyHost === undefined) return [];
+  return [`${KeyHost.Address}, ${KeyHost.Problem === undefined ? 'connected' : 'UNAVAILABLE'}`];
+}
+
+function sealText({ Seal, Sealed, SealState: { Slots, KeyHost } }: Status): string {
+  if (KeyHost?.Problem !== undefined) return `not known; last seen as a ${Seal.Kind} (${Seal.Path})`;
   const danger = Slots.some(({ Kind }) => Kind === 'file')
     ? ', beside the data: anyone with both can read everything'
     : '; an earlier seal with the slot file still opens the data';

@@ -1,12 +1,13 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
 
 import type { Command, CommandUnknownOpts } from 'commander';
-import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
+import { type BackupKey, type SealedPoint, type SealState, SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../server/platform/bucket/settings.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../options.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { type Flags, givenFlags } from '../program.ts';
@@ -19,6 +20,7 @@ export type FindShares = (state: SealState) => Promise<readonly string[]>;
 export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
+  hasKeyHost(flags: Flags): boolean;
   requireSealOpens(
     flags: Flags,
     point: SealedPoint,
@@ -31,7 +33,7 @@ export interface BackupSettings {
 
 const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
 const STORE_FLAGS = ['store-password-file'];
-const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11'];
+const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11', 'key-host', 'key-host-key'];
 
 function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
   for (const { key, takes, description, env } of flags)
@@ -46,9 +48,13 @@ export const addBucketOptions = optionGroup((command, settings: BackupSettings) 
   ),
 );
 
-export const addSealOptions = optionGroup((command, settings: BackupSettings) =>
-  addShareOption(setElsewhere<{ seal?: string }>()(addFlags(command, settings, SEAL_FLAGS))),
-);
+export const addSealOptions = optionGroup((command, settings: BackupSettings) => {
+  const withFlags = setElsewhere<{ seal?: string; keyHost?: string }>()(addFlags(command, settings, SEAL_FLAGS));
+  return addShareOption(withFlags).hook('preAction', (self) => {
+    if (self.opts().share !== undefined && settings.hasKeyHost(settingFlags(self)))
+      throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
+  });
+});
 
 export const addShareOption = optionGroup((command) =>
   command.option(

@@ -71,7 +71,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       store === null
         ? undefined
         : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
-    const seal = settings.seal(settingFlags(self));
+    const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
     const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
     const repository = client && bucketRepository(client, await openCipher(self, settings));
     // These load the services, which the other commands do not need.
@@ -152,7 +152,7 @@ export function parseInstant(given: string): number {
 
 function nextSteps(
   restore: PendingRestore & { readonly isFinal: boolean },
-  seal: string,
+  seal: string | undefined,
   options: Options,
   flags: string,
 ): readonly string[] {
@@ -181,7 +181,7 @@ function nextSteps(
       : [
           `Start lockholm volume host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
         ]),
-    ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
+    ...(seal === undefined || existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',

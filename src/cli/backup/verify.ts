@@ -24,14 +24,14 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nA bucket is encrypted. Without --seal, its objects are checked, but not that none is missing.\n' +
+      '\nA bucket is encrypted. Without --seal or --key-host, its objects are checked, but not that none is missing.\n' +
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
-    .action(async (folder, { json, seal }, self) => {
+    .action(async (folder, { json, seal, keyHost }, self) => {
       const line = progressLine();
       const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
-      if (client && seal === undefined)
+      if (client && seal === undefined && keyHost === undefined)
         return showCiphertext(
           folder,
           await verifyCiphertext(client, progress).finally(() => line.end()),
@@ -76,7 +76,7 @@ function showCiphertext(
   { points, damage }: Pick<VerifyResult, 'points' | 'damage'>,
   json = false,
 ): void {
-  const limit = 'Add --seal to find forged objects, and missing ones other than points.';
+  const limit = 'Add --seal or --key-host to find forged objects, and missing ones other than points.';
   if (json) printJson({ Points: points, Damage: damage, Losses: [], Notices: [limit] });
   refuseDamage(url, damage);
   if (!json)

@@ -80,6 +80,11 @@ export class DeclarationsFile {
     this.#document.set(key, value);
   }
 
+  /** Removes a setting, so that its default applies. */
+  delete(key: string): void {
+    if (this.#document.has(key)) this.#document.delete(key);
+  }
+
   get text(): string {
     return this.#document.toString({ lineWidth: 0 });
   }

@@ -57,7 +57,7 @@ function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
 }
 
 /** A network of more than 65,536 IPv4 addresses, or more than one IPv6 site, is not only a proxy's. */
-const isWide = (network: string): boolean =>
+export const isWide = (network: string): boolean =>
   Number(network.split('/')[1]) < (network.includes(':') ? 48 : 16);
 
 const proxies: Check = ({ settings, status, set }) => {
@@ -102,13 +102,14 @@ const sandbox: Check = (checkup) => {
       'This system offers no Landlock, so a flaw in the server could reveal the seal.',
       SANDBOX_PAGE,
     );
+  const [setting, secret] = settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
   return [
     ...found.Readable.map((path) =>
       problem(
         `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and lone-snapshots.`,
-        path === settings.seal
-          ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(`seal=SEAL-FOLDER/${basename(path)}`)}`
+        path === secret
+          ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(`${setting}=SEAL-FOLDER/${basename(path)}`)}`
           : `mv ${quoteForShell(path)} SEAL-FOLDER/`,
       ),
     ),

@@ -43,6 +43,8 @@ export interface Checkup {
   readonly startProblems: readonly string[];
   /** The seal of the running server, and that of the settings, as far as they can be read. */
   readonly seals: readonly SealState[];
+  /** Why the seal of the settings cannot be read, or why its key host is unavailable. */
+  readonly sealProblem: string | undefined;
   /** The absolute path of the settings file. */
   readonly file: string | undefined;
   /** The options of `systemctl` that select the server's service manager. */
@@ -68,8 +70,11 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
   const config = file === undefined ? [] : ['--config', file];
   const data = parts.settings({ config: file }).data === settings.data ? [] : ['--data', settings.data];
   const line = (...words: readonly string[]) => ['lockholm', ...words].map(quoteForShell).join(' ');
-  // The start's problems have the reason for an unreadable seal.
-  const seal = await parts.describeSeal(settings).catch(() => undefined);
+  let unreadable: string | undefined;
+  const seal = await parts.describeSeal(settings).catch((error: unknown) => {
+    unreadable = messageOf(error);
+    return undefined;
+  });
   return {
     settings,
     status,
@@ -77,6 +82,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
     file,
     startProblems: await parts.startProblems(settings),
     seals: [status?.SealState, seal].filter((each) => each !== undefined),
+    sealProblem: unreadable ?? seal?.KeyHost?.Problem,
     manager: file === SYSTEM_FILE ? [] : ['--user'],
     query,
     command: (...words) => line(...words, ...config, ...data),

@@ -72,13 +72,14 @@ const sealCopy: Check = (checkup) => {
   ];
 };
 
-/** A restore with other values of these would use an outdated backup, or none. */
-const PLACES_OF_DATA = ['backup', 'backup-endpoint', 'store'];
+/** A restore with other values of these would use an outdated backup or seal, or none. */
+const PLACES_OF_DATA = ['backup', 'backup-endpoint', 'store', 'key-host'];
 
 /** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
 const recoveryCopies: Check = ({ settings, file }) => {
   const { recoveryFolder: folder } = settings;
-  if (folder === null || !existsSync(join(folder, SEAL_COPY))) return false;
+  const first = settings.keyHost === null ? SEAL_COPY : SETTINGS_COPY;
+  if (folder === null || !existsSync(join(folder, first))) return false;
   const files = [...(file ? [{ copy: SETTINGS_COPY, path: file }] : []), ...recoveryFiles(settings)];
   return files.map(({ copy: name, path }) => {
     const copy = join(folder, name);

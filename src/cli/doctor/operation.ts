@@ -7,6 +7,7 @@ import { isLoopback } from '../../base/net/loopback.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
 import { writtenFolders } from '../../server/settings/written-folders.ts';
+import { hostAndPort } from '../../server/startup/endpoint.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, note, problem } from './check.ts';
 
@@ -18,6 +19,10 @@ function showUnit({ query, manager }: Checkup): Readonly<Record<string, string |
 
 const systemctl = ({ manager }: Checkup, words: string): string => ['systemctl', ...manager, words].join(' ');
 
+/** Returns the line that starts the service, or else runs `lockholm` with these words. */
+export const startLine = (checkup: Checkup, ...words: readonly string[]): string =>
+  showUnit(checkup).UnitFileState ? systemctl(checkup, 'start lockholm') : checkup.command(...words);
+
 const server: Check = (checkup) => {
   const { status, outage, command } = checkup;
   if (status !== undefined)
@@ -25,21 +30,22 @@ const server: Check = (checkup) => {
       problem(`${Kind} (${Detail}). ${Advice}`, /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status')),
     );
   if (outage?.isRunning) return problem(outage.reason, command('status'));
-  const start = showUnit(checkup).UnitFileState ? systemctl(checkup, 'start lockholm') : command('serve');
-  return problem(`${outage?.reason.split('. ')[0]}.`, start);
+  return problem(`${outage?.reason.split('. ')[0]}.`, startLine(checkup, 'serve'));
 };
 
 const settings: Check = (checkup) => {
   const {
     startProblems,
-    settings: { seal, backup },
+    settings: { seal, keyHost, backup },
     status,
     command,
   } = checkup;
+  const hasSameSeal =
+    keyHost === null ? status?.Seal.Path === seal : status?.SealState.KeyHost?.Address === hostAndPort(keyHost);
   return [
     ...startProblems.map((text) => problem(text, command('serve', '--check'))),
     status !== undefined &&
-      (status.Seal.Path !== seal || (status.Backup.Repository ?? null) !== backup) &&
+      (!hasSameSeal || (status.Backup.Repository ?? null) !== backup) &&
       problem(
         'The running server has another seal or backup than the settings. Restart it.',
         systemctl(checkup, 'restart lockholm'),

@@ -11,6 +11,8 @@ const all = [...questions, ...unaskedSettings];
 
 /** The answers that would have no effect without another. */
 const NEEDS = {
+  'key-host-key': '--key-host',
+  'seal-needs': 'the seal on this machine, and so no --key-host',
   'provider-law': '--provider with a name',
   approvals: '--custodians',
   'legal-orders': '--custodians',

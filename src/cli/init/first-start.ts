@@ -8,8 +8,9 @@ import { findServiceUser } from './service.ts';
 
 const MAIN = programFile('main');
 const START_MS = 120_000;
+const LOOPBACK = '--listen=127.0.0.1:0';
 /** No client may reach the server yet, and the real ports may be in use. */
-const PRIVATE = ['--listen=127.0.0.1:0', '--admin-listen=', '--console-listen=off', '--nodes=1'];
+const PRIVATE = [LOOPBACK, '--admin-listen=', '--console-listen=off', '--nodes=1'];
 
 function launch(site: Site, words: readonly string[]) {
   const env = Object.fromEntries(
@@ -25,7 +26,7 @@ function launch(site: Site, words: readonly string[]) {
   });
   child.stdout?.resume();
   const lastLines = () => log.trim().split('\n').slice(-5).join('\n');
-  const failure = () => new Failure(`lockholm ${words[0]} failed:\n${lastLines()}`);
+  const failure = () => new Failure(`lockholm ${words[0] === 'key' ? 'key host' : words[0]} failed:\n${lastLines()}`);
   return { child, failure, succeeded: once(child, 'close').then(([code]) => code === 0) };
 }
 
@@ -36,11 +37,13 @@ export async function runAsService(site: Site, ...words: readonly string[]): Pro
 }
 
 /**
- * Starts the server on a loopback port, runs `work`, and stops the server, which completes its first backup.
+ * Starts the server or key host on a loopback port, runs `work`, and stops it. A server then completes its
+ * first backup.
  */
 export async function whileServing(site: Site, work: () => Promise<void>): Promise<void> {
   const xks = site.settings.xksListen === null ? [] : ['--xks-listen=127.0.0.1:0'];
-  const { child, failure, succeeded } = launch(site, ['serve', ...PRIVATE, ...xks]);
+  const words = site.isKeyHost ? ['key', 'host', LOOPBACK] : ['serve', ...PRIVATE, ...xks];
+  const { child, failure, succeeded } = launch(site, words);
   const ready = Promise.withResolvers<boolean>();
   // The server logs to standard error, and prints nothing else before it is ready.
   child.stdout?.once('data', () => ready.resolve(true));

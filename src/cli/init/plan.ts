@@ -17,18 +17,23 @@ import { asUsageError } from '../settings-file.ts';
 import { type Layout, layoutFor } from './layout.ts';
 import { type Answers, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 
-/** A server on this machine. */
+/** A server or a key host on this machine. */
 export interface Site {
   readonly layout: Layout;
   readonly settings: Settings;
+  readonly isKeyHost?: true;
 }
 
-export interface Plan extends Site {
+/** What the plans of a server and of a key host have in common. */
+export interface MachinePlan extends Site {
   readonly settingsText: string;
-  readonly url: URL;
-  readonly backup: string;
   readonly recovery: string;
   readonly rules: Rules | undefined;
+}
+
+export interface Plan extends MachinePlan {
+  readonly url: URL;
+  readonly backup: string;
   readonly sealNeeds: (typeof SEAL_NEEDS)[number];
 }
 
@@ -41,6 +46,8 @@ export function planServer(answers: Answers): Plan {
       'A server for real data needs TLS: leave out --tls off, or give --tls-cert.',
       EXIT_USAGE,
     );
+  if ('key-host-allow' in answers)
+    throw new Failure('--key-host-allow is for a key host: add --as-key-host.', EXIT_USAGE);
   const values: Answers = {
     listen: listenFor(url),
     'admin-listen': '127.0.0.1:9466',

@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
 import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
+import { useKeyHost } from '../../server/key-host/commands.ts';
 import { isFor } from '../../server/operator/tls/remote-endpoint.ts';
 import { checkServerFiles } from '../../server/operator/tls/tls.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
@@ -17,13 +18,15 @@ import { connectToStore } from '../../server/platform/database/postgres/connect.
 import { backupBucket } from '../../server/settings/backup.ts';
 import { loadSettings, namedFiles, type Settings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
+import { isNewServer } from '../../server/supervisor/preflight.ts';
 import { findDataBeside } from '../doctor/data.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import { asUsageError } from '../settings-file.ts';
 import { LAUNCHER, type Layout } from './layout.ts';
-import type { Plan, Site } from './plan.ts';
-import { ADD_USER, findServiceUser, writtenFolders } from './service.ts';
+import type { MachinePlan, Plan, Site } from './plan.ts';
+import { SETTINGS_COPY } from './recovery-folder.ts';
+import { ADD_USER, findServiceUser, sealOrKey, writtenFolders } from './service.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
 
@@ -36,7 +39,7 @@ export const writtenSettings = ({ settings: config }: Layout): Settings =>
   asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/' }));
 
 /** Throws Failure unless an earlier run had the same answers. */
-export function requireSameAnswers({ layout, settings, rules }: Plan): void {
+export function requireSameAnswers({ layout, settings, rules }: MachinePlan): void {
   const undated = (all: Settings) => ({
     ...all,
     facts: new Set(all.facts.map(({ fact, about }) => [fact, about])),
@@ -64,16 +67,28 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   checkSite(plan);
   checkCertificate(plan);
   await requireFreePorts(plan);
-  if (settings.store !== null && !existsSync(settings.seal))
-    await requireNewDatabase(settings.store, settings);
+  await checkKeyHost(plan);
+  // An earlier run has written this file before it began to fill the database.
+  const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
+  if (settings.store !== null && !existsSync(precedesData)) await requireNewDatabase(settings.store, settings);
   const objects =
     settings.objects && (await import('../../server/services/s3/index.ts')).contentBucketOf(settings);
   for (const bucket of [backupBucket(settings), objects])
     if (isNew && bucket) await checkBucket(bucket, isDryRun);
 }
 
-function checkPlaces({ layout, settings, recovery }: Plan): void {
-  const { seal } = settings;
+/** Rejects with Failure if the settings name a key host, and a start would have to wait for it. */
+export async function checkKeyHost({ settings }: Site): Promise<void> {
+  if (settings.keyHost === null) return;
+  try {
+    using _ = await useKeyHost(settings, isNewServer(settings) ? 'new' : 'command');
+  } catch (error) {
+    throw refusal(messageOf(error));
+  }
+}
+
+/** Throws Failure unless each folder is apart from the others, and the seal's copy is in a safe place. */
+export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
   const folders = [...writtenFolders({ ...settings, loneSnapshots: null }), recovery];
   for (const [i, folder] of folders.entries()) {
     const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));
@@ -82,11 +97,17 @@ function checkPlaces({ layout, settings, recovery }: Plan): void {
         `${inner} is within ${folder}. Data, seal, backup and recovery each need a folder of their own.`,
       );
   }
-  if (isInMemory(seal) && isInMemory(recovery))
-    throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
   // The service has temporary folders of its own, so its custody report would take the copy to be away.
   if (layout.isSystem && ['/tmp', '/var/tmp'].some((folder) => isWithin(recovery, folder)))
     throw refusal(`${recovery} is temporary. Give --recovery-folder on a removable disk.`);
+  if (settings.keyHost === null) checkPlaceOfCopy(settings, recovery);
+  requireWritable(recovery);
+}
+
+function checkPlaceOfCopy(settings: Settings, recovery: string): void {
+  const { seal } = settings;
+  if (isInMemory(seal) && isInMemory(recovery))
+    throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
   // Such a copy undoes the seal's own disk, and usually means that the removable one is not mounted.
   for (const one of [{ ...settings, backup: null }, settings]) {
     const folder = findDataBeside(recovery, one);
@@ -96,17 +117,19 @@ function checkPlaces({ layout, settings, recovery }: Plan): void {
           'Give --recovery-folder on a removable disk, and check that it is mounted.',
       );
   }
-  requireWritable(recovery);
 }
 
-function requireUnused({ layout, settings, backup, recovery }: Plan): void {
+/** Throws Failure if a file of the plan exists, or if one of its folders has other files. */
+export function requireUnused({ layout, settings, recovery }: MachinePlan): void {
+  const { data, backup, keyHost, keyHostKey } = settings;
   const { unit, rules, request, prometheus } = layout;
   const file = [unit, rules, request, prometheus, settings.seal].find(existsSync);
   if (file !== undefined)
     throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
   // These folders become private, and some change their owner, which must not happen to other files.
-  const folders = [settings.data, dirname(settings.seal), recovery, ...(isBucketUrl(backup) ? [] : [backup])];
-  const used = folders.find((folder) => namesIn(folder).length > 0);
+  const folders = [data, dirname(sealOrKey(settings)), recovery, ...(backup === null || isBucketUrl(backup) ? [] : [backup])];
+  const isExpected = (path: string) => keyHost !== null && path === keyHostKey;
+  const used = folders.find((folder) => namesIn(folder).some((name) => !isExpected(join(folder, name))));
   if (used !== undefined)
     throw refusal(`${used} is not empty. Name a new folder, such as ${join(used, 'lockholm')}.`);
 }
@@ -156,16 +179,16 @@ export function checkSite(site: Site): void {
 }
 
 /** Rejects with Failure unless the server could listen on each address in its settings. */
-export async function requireFreePorts({ settings }: Site): Promise<void> {
+export async function requireFreePorts({ settings, isKeyHost }: Site): Promise<void> {
   // All stay open until the end, so that two settings with one port fail too.
   await using listeners = new AsyncDisposableStack();
-  for (const [flag, address] of Object.entries({
-    listen: settings.listen,
+  const ofServer = {
     'admin-listen': settings.adminListen,
     'console-listen': settings.consoleListen,
     'volume-listen': settings.volumeHost === null ? settings.volumeListen : null,
     'xks-listen': settings.xksListen,
-  })) {
+  };
+  for (const [flag, address] of Object.entries({ listen: settings.listen, ...(isKeyHost ? {} : ofServer) })) {
     if (address === null || address === 'off') continue;
     const listener = createServer((socket) => socket.destroy()).listen(address.port, address.host);
     await once(listener, 'listening').catch((error: unknown) => {

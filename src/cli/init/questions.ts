@@ -89,6 +89,8 @@ const never = () => false;
 const none = () => '';
 const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
 const hasNodes = ({ store }: Answers) => store !== undefined;
+const hasKeyHost = (answers: Answers) => 'key-host' in answers;
+const hasSeal = (answers: Answers) => !hasKeyHost(answers);
 const hasCustodians = ({ custodians }: Answers) => custodians !== undefined;
 const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';
 
@@ -128,8 +130,15 @@ export const questions: readonly Question[] = [
   }),
   ...setting('tls-key', { applies: (answers) => 'tls-cert' in answers }),
   ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
+  ...setting('key-host', { text: 'the address of a key host, which has the seal', applies: never }),
+  ...setting('key-host-key', {
+    text: 'where you have put the key host’s pre-shared key, on another disk',
+    applies: hasKeyHost,
+  }),
+  ...setting('key-host-allow', { text: 'with --as-key-host: the IP addresses of its servers', applies: never }),
   ...setting('seal', {
     text: 'the file that unlocks the data, on another disk',
+    applies: hasSeal,
     parse(answer, folder) {
       const seal = path(answer, folder);
       if (statSync(seal, { throwIfNoEntry: false })?.isDirectory())
@@ -145,6 +154,7 @@ export const questions: readonly Question[] = [
       'what the seal needs at every reboot, while the server waits: nothing (a thief of the machine can then read ' +
       'all data), people (two of three), or machine (another one)',
     parse: oneOf(SEAL_NEEDS),
+    applies: hasSeal,
     fallback: () => 'nothing',
   },
   ...setting('seal-command', {

@@ -3,8 +3,10 @@
  * certificate, key and password that the settings name. `lockholm init` copies them to the recovery folder,
  * `lockholm doctor` compares the copies, and `lockholm init --restore` puts them back.
  */
+import { findUntrustedPart } from '../../base/files/trusted-path.ts';
 import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { DEFAULT_FILE } from '../settings-file.ts';
 
 export const SEAL_COPY = 'seal';
@@ -18,7 +20,20 @@ export interface NamedFile {
   readonly setting?: keyof Settings;
 }
 
-/** Returns the files that the settings name, except for the seal. */
+/** Throws Failure. A restore writes the files that the settings name, and runs their program for the seal. */
+export function requireTrusted(config: string): void {
+  const part = findUntrustedPart(config);
+  if (part === undefined) return;
+  throw new Failure(
+    `${config} decides what the restore writes and runs, but another user can change ${part}. Nothing was changed.`,
+    EXIT_USAGE,
+  );
+}
+
+/**
+ * Returns the files that the settings name, except for the seal and the pre-shared key of a key host. That
+ * key has no copy, because the key host replaces it whenever a machine is lost.
+ */
 export function recoveryFiles(settings: Settings): readonly NamedFile[] {
   const paths: Partial<Record<keyof Settings, string | null>> = {
     ...namedFilesByName(settings),

@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { storePath } from '../../base/files/data-files.ts';
 import { isMountPoint } from '../../base/files/disks.ts';
-import { findUntrustedPart } from '../../base/files/trusted-path.ts';
 import { readPendingRestore } from '../../server/backup/restore/pending-restore.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
@@ -14,7 +13,8 @@ import { layoutFor } from './layout.ts';
 import type { Site } from './plan.ts';
 import { checkSite, namesIn, requireFreePorts } from './preflight.ts';
 import { type Answers, passedSettings } from './questions.ts';
-import { type NamedFile, recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+import { type NamedFile, recoveryFiles, requireTrusted, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+import { sealOrKey } from './service.ts';
 
 export interface RestorePlan extends Site {
   readonly recovery: string;
@@ -75,7 +75,11 @@ function loadWithChanges(config: string, configFolder: string, changes: RestoreP
 
 function withCopies(settings: Settings, recovery: string, missing: readonly NamedFile[]): Settings {
   const seal: NamedFile = { copy: SEAL_COPY, path: settings.seal, setting: 'seal' };
-  const files = [...(existsSync(seal.path) ? [] : [seal]), ...missing];
+  if (settings.keyHost !== null && !existsSync(settings.keyHostKey))
+    throw refusal(
+      `Run lockholm key cut-off on the key host, and copy its new key to ${settings.keyHostKey} on this machine.`,
+    );
+  const files = [...(existsSync(sealOrKey(settings)) ? [] : [seal]), ...missing];
   const lost = files.find(({ copy }) => !existsSync(join(recovery, copy)));
   if (lost !== undefined)
     throw refusal(`The settings name ${lost.path}, but neither it nor ${join(recovery, lost.copy)} exists.`);
@@ -88,13 +92,6 @@ const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings
   ...settings,
   ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
 });
-
-/** The restore writes the files that the settings name, and runs their program for the seal. */
-function requireTrusted(config: string): void {
-  const part = findUntrustedPart(config);
-  if (part !== undefined)
-    throw refusal(`${config} decides what the restore writes and runs, but another user can change ${part}.`);
-}
 
 function requireBackup({ backup }: Settings): string {
   if (backup === null) throw refusal('The settings name no backup: give it with --backup.');

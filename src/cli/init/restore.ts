@@ -11,12 +11,12 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
-import { openBackupKey } from '../../keys/seal/backup-key.ts';
-import { requireSealOpens } from '../../keys/seal/restore-check.ts';
+import { SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
 import { bucketRepository } from '../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { type PendingRestore, readPendingRestore } from '../../server/backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../server/backup/restore/restore.ts';
+import { checkSealOpens, fetchBackupKey } from '../../server/key-host/commands.ts';
 import { allTables } from '../../server/operator/subsystems.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
@@ -34,7 +34,7 @@ import { namesIn } from './preflight.ts';
 import type { Answers } from './questions.ts';
 import { SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
 import { planRestore, type RestorePlan } from './restore-plan.ts';
-import { findServiceUser } from './service.ts';
+import { findServiceUser, sealOrKey } from './service.ts';
 import {
   ensureFile,
   makePrivate,
@@ -52,6 +52,7 @@ export interface RestoreOptions {
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at: number | undefined;
   readonly findShares: FindShares;
+  readonly hasShares: boolean;
 }
 
 /** Rejects with an error for the operator. If that is about the input, nothing was changed. */
@@ -62,6 +63,7 @@ export async function restoreServer(
 ): Promise<void> {
   const plan = await planRestore(recovery, given);
   const { source, settings } = plan;
+  if (options.hasShares && settings.keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
   const place = settings.store ?? settings.data;
   const earlier = await readPendingRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
@@ -94,7 +96,7 @@ async function restoreData({ readable, backup }: RestorePlan, { at, findShares }
   const bucket = backupBucket(readable);
   const client = bucket && closing.adopt(new BucketClient(bucket), (open) => open.close());
   const repository =
-    client && bucketRepository(client, new RepositoryCipher(await openBackupKey(readable, findShares)));
+    client && bucketRepository(client, new RepositoryCipher(await fetchBackupKey(readable, findShares)));
   const line = progressLine();
   const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () =>
     restoreBackup({
@@ -108,7 +110,7 @@ async function restoreData({ readable, backup }: RestorePlan, { at, findShares }
       needsNewest: at === undefined,
       // A point in a bucket could not have been read with another seal.
       ...(!client && {
-        checkSeal: async (point) => void (await requireSealOpens(readable, point, findShares)),
+        checkSeal: async (point) => void (await checkSealOpens(readable, point, findShares)),
       }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
@@ -134,8 +136,9 @@ async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T>
 
 function machineSteps(plan: RestorePlan): readonly Step[] {
   const { layout, settings, missingFiles } = plan;
+  const seal = settings.keyHost === null ? [{ copy: SEAL_COPY, path: settings.seal }] : [];
   // Several settings can name one file.
-  const files = [{ copy: SEAL_COPY, path: settings.seal }, ...missingFiles].filter(
+  const files = [...seal, ...missingFiles].filter(
     ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
   );
   return [
@@ -169,7 +172,8 @@ async function putBack(plan: RestorePlan, copy: string, path: string): Promise<v
 /** Root has restored the data, and the disks that have survived have the user id of the lost machine. */
 function giveToService(site: Site): void {
   const user = findServiceUser(site);
-  const { data, seal, backup } = site.settings;
+  const { data, backup } = site.settings;
+  const seal = sealOrKey(site.settings);
   if (user === undefined) return;
   const trees = [data, ...(backup === null || isBucketUrl(backup) ? [] : [backup])];
   const beside = namesIn(dirname(seal)).map((name) => join(dirname(seal), name));

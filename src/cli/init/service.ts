@@ -36,9 +36,13 @@ export function addServiceUser(site: Site): void {
     throw new Failure(`The user lockholm cannot be created: ${stderr.trim()}`);
 }
 
-/** Returns the folders that the server writes to. */
-export const writtenFolders = ({ data, seal, backup, loneSnapshots }: Settings): readonly string[] =>
-  [data, dirname(seal), backup, loneSnapshots].flatMap((path) =>
+/** Returns the path of the seal. With a key host, the pre-shared key takes its place on the machine. */
+export const sealOrKey = ({ seal, keyHost, keyHostKey }: Settings): string =>
+  keyHost === null ? seal : keyHostKey;
+
+/** Returns the folders that belong to the service. */
+export const writtenFolders = (settings: Settings): readonly string[] =>
+  [settings.data, dirname(sealOrKey(settings)), settings.backup, settings.loneSnapshots].flatMap((path) =>
     path === null || isBucketUrl(path) ? [] : path,
   );
 
@@ -54,12 +58,14 @@ const quoteArgument = (path: string): string => quote(path).split('$').join('$$'
 const FOR_USERS =
   /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|NoNewPrivileges|WantedBy)/;
 
-/** Returns packaging/lockholm.service with the paths of this server. */
-export function unitText({ layout, settings }: Site): string {
+/** Returns packaging/lockholm.service with the paths of this server or key host. */
+export function unitText({ layout, settings, isKeyHost }: Site): string {
   const run = (words: string) => `${quote(LAUNCHER)} ${words} --config ${quoteArgument(layout.settings)}`;
+  const guide = (name: string) =>
+    quote(`file://${encodeURI(join(programFolder, '..', `docs/operate/${name}.md`))}`);
   const capability = settings.listen.port < 1024 ? 'CAP_NET_BIND_SERVICE' : '';
   const values: Readonly<Record<string, string>> = {
-    Documentation: quote(`file://${encodeURI(join(programFolder, '..', 'docs/operate/production.md'))}`),
+    Documentation: guide('production'),
     After: 'network-online.target remote-fs.target',
     // `systemctl start` returns when the next command can work. A sealed server must keep running, so a
     // timeout is ignored.
@@ -77,6 +83,12 @@ export function unitText({ layout, settings }: Site): string {
     CapabilityBoundingSet: capability && `${capability}\nAmbientCapabilities=${capability}`,
     PrivateDevices: (settings.sealCommand ?? settings.sealPkcs11 ?? settings.devices[0]) ? 'no' : 'yes',
     WantedBy: layout.isSystem ? 'multi-user.target' : 'default.target',
+    ...(isKeyHost && {
+      Description: 'Lockholm key host',
+      Documentation: guide('key-host'),
+      ExecStart: run('key host'),
+      ExecReload: 'kill -HUP $MAINPID',
+    }),
   };
   const lines = readFileSync(join(packaging, 'lockholm.service'), 'utf8').trimEnd().split('\n');
   return lines

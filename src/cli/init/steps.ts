@@ -24,10 +24,10 @@ import { callOperator } from '../operator-client.ts';
 import { print } from '../output.ts';
 import { runAsService, whileServing } from './first-start.ts';
 import { userSettingsLink } from './layout.ts';
-import type { Plan, Site } from './plan.ts';
+import type { MachinePlan, Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
-import { addServiceUser, findServiceUser, prometheusText, unitText, writtenFolders } from './service.ts';
+import { addServiceUser, findServiceUser, prometheusText, sealOrKey, unitText, writtenFolders } from './service.ts';
 
 export type Step = readonly [what: string, where: string, run: () => Promise<void> | void];
 
@@ -61,7 +61,9 @@ export function serverSteps(plan: Plan): readonly Step[] {
     ['settings', layout.settings, () => writeSettings(plan)],
     ...(rules ? [fileStep('rules', layout.rules, stringify(rules))] : []),
     ['backup', plan.backup, () => createRepository(plan)],
-    ['seal', settings.seal, () => createSeal(plan)],
+    settings.keyHost === null
+      ? ['seal', settings.seal, () => createSeal(plan)]
+      : ['key', settings.keyHostKey, () => adoptSealFiles(plan).then(() => saveCopies(plan))],
     ['data', settings.store ?? settings.data, () => startOnce(plan)],
     ...serviceSteps(plan),
   ];
@@ -71,15 +73,23 @@ export function serverSteps(plan: Plan): readonly Step[] {
 export function nodeSteps(site: Site): readonly Step[] {
   const adopt = async () => {
     await prepareFolders(site);
-    for (const file of sealFiles(site).filter(existsSync))
-      await makePrivate(file, PRIVATE, findServiceUser(site));
+    await adoptSealFiles(site);
     await runAsService(site, 'serve', '--check');
   };
   return [...userSteps(site), ['data', site.settings.data, adopt], ...serviceSteps(site)];
 }
 
-/** A copy of the first node's seal folder has both of these. */
-const sealFiles = ({ settings: { seal } }: Site): readonly string[] => [seal, usersNotePath(seal)];
+/** The files that the operator may have put in the seal's folder, and that the service must own. */
+const sealFiles = ({ settings }: Site): readonly string[] => [
+  sealOrKey(settings),
+  usersNotePath(settings.seal),
+  settings.keyHostKey,
+];
+
+export async function adoptSealFiles(site: Site): Promise<void> {
+  for (const file of sealFiles(site).filter(existsSync))
+    await makePrivate(file, PRIVATE, findServiceUser(site));
+}
 
 export const userSteps = (site: Site): readonly Step[] =>
   site.layout.isSystem && !findServiceUser(site) ? [['user', 'lockholm', () => addServiceUser(site)]] : [];
@@ -100,7 +110,7 @@ export function serviceSteps(site: Site): readonly Step[] {
     await symlink(layout.settings, link);
   };
   return [
-    fileStep('monitoring', layout.prometheus, prometheusText(settings)),
+    ...(site.isKeyHost ? [] : [fileStep('monitoring', layout.prometheus, prometheusText(settings))]),
     ...(layout.isSystem || existsSync(link) ? [] : [['link', link, linkSettings] as const]),
     fileStep('service', layout.unit, unitText(site)),
   ];
@@ -130,14 +140,15 @@ export async function makePrivate(
   await file.chmod(mode);
 }
 
-async function writeSettings(plan: Plan): Promise<void> {
+/** Writes the settings unless an earlier run has, and prepares the folders that they name. */
+export async function writeSettings(plan: MachinePlan): Promise<void> {
   await prepareRecoveryFolder(plan);
   if (!existsSync(plan.layout.settings)) await ensureFile(plan.layout.settings, plan.settingsText, PRIVATE);
   await prepareFolders(plan);
 }
 
 /** FAT, which most removable disks have, ignores or refuses modes, and by default lets every user read. */
-async function prepareRecoveryFolder({ recovery }: Plan): Promise<void> {
+async function prepareRecoveryFolder({ recovery }: MachinePlan): Promise<void> {
   await mkdir(recovery, { recursive: true, mode: 0o755 });
   await chmod(recovery, 0o700).catch(() => undefined);
   if (((await stat(recovery)).mode & 0o077) !== 0)
@@ -172,16 +183,27 @@ async function createRepository(plan: Plan): Promise<void> {
 
 /** The copy exists before any data does. */
 async function createSeal(plan: Plan): Promise<void> {
-  const { seal, data } = plan.settings;
-  const copy = join(plan.recovery, SEAL_COPY);
-  if (!existsSync(seal)) {
-    if (existsSync(copy) || namesIn(data).length > 0)
-      throw new Failure(
-        `${seal} is gone, and a new seal would not open the data. Mount its disk, or put ${copy} there.`,
-      );
-    await runAsService(plan, 'seal', 'create', seal);
-  }
-  await ensureFile(copy, await readServiceFile(seal), PRIVATE);
+  const { seal } = plan.settings;
+  refuseLostSeal(plan);
+  if (!existsSync(seal)) await runAsService(plan, 'seal', 'create', seal);
+  await saveCopies(plan);
+}
+
+/** Throws Failure if there is no seal, although an earlier run has created one. */
+export function refuseLostSeal({ settings: { seal, data }, recovery, isKeyHost }: MachinePlan): void {
+  const copy = join(recovery, SEAL_COPY);
+  // A key host has its data folder before its seal.
+  const hasData = !isKeyHost && namesIn(data).length > 0;
+  if (!existsSync(seal) && (existsSync(copy) || hasData))
+    throw new Failure(
+      `${seal} is gone, and a new seal would not open the data. Mount its disk, or put ${copy} there.`,
+    );
+}
+
+/** Fills the recovery folder. That of a server with a key host gets no seal. */
+export async function saveCopies(plan: MachinePlan): Promise<void> {
+  const { seal, keyHost } = plan.settings;
+  if (keyHost === null) await ensureFile(join(plan.recovery, SEAL_COPY), await readServiceFile(seal), PRIVATE);
   const others = [{ copy: SETTINGS_COPY, path: plan.layout.settings }, ...recoveryFiles(plan.settings)];
   for (const file of others.filter(({ path }) => existsSync(path)))
     await ensureFile(join(plan.recovery, file.copy), await readFile(file.path), PRIVATE);

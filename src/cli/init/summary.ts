@@ -8,11 +8,13 @@ import { authorityKeyPath } from '../../server/operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { REQUEST_DAYS } from '../../verify/approvals/actions.ts';
 import { findDataBeside } from '../doctor/data.ts';
+import { LIMIT_OF_KEY_HOST } from '../key-host/machine.ts';
 import { print, printTable, quoteForShell } from '../output.ts';
 import { findSettingsFile } from '../settings-file.ts';
 import { findInstalledFile, type Layout } from './layout.ts';
 import type { Plan } from './plan.ts';
 import { recoveryFiles } from './recovery-folder.ts';
+import { sealOrKey } from './service.ts';
 
 /** Warns of places that are on one disk, but should be apart. */
 export function showSharedDisks({
@@ -20,9 +22,10 @@ export function showSharedDisks({
   backup,
   recovery,
 }: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
-  const { seal, data, store } = settings;
+  const { data, store, keyHost } = settings;
+  const seal = sealOrKey(settings);
   const shared = [
-    findDataBeside(seal, settings) !== undefined && '--seal',
+    findDataBeside(seal, settings) !== undefined && (keyHost === null ? '--seal' : '--key-host-key'),
     store === null && !isBucketUrl(backup) && shareDisk(backup, data) && '--backup',
     (findDataBeside(recovery, settings) !== undefined || shareDisk(recovery, seal)) && '--recovery-folder',
   ].filter(Boolean);
@@ -30,11 +33,13 @@ export function showSharedDisks({
     print(`\nNOT FIT FOR REAL DATA until each of these has a disk of its own: ${shared.join(', ')}.`);
 }
 
-/** Returns the command that starts the server. */
-export function startCommand({ isSystem, unit, settings }: Layout): string {
-  // This is the test of sd_booted(3).
-  if (!existsSync('/run/systemd/system'))
-    return `${isSystem ? 'runuser -u lockholm -- ' : ''}lockholm serve --config ${quoteForShell(settings)}  # systemd does not run here`;
+/** This is the test of sd_booted(3). */
+export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
+
+/** Returns the command that starts the service, which runs `lockholm` with these words. */
+export function startCommand({ isSystem, unit, settings }: Layout, words = 'serve'): string {
+  if (!hasSystemd())
+    return `${isSystem ? 'runuser -u lockholm -- ' : ''}lockholm ${words} --config ${quoteForShell(settings)}  # systemd does not run here`;
   return isSystem
     ? 'systemctl enable --now lockholm'
     : `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}`;
@@ -68,8 +73,12 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
     'one. If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
 };
 
+const COST_OF_KEY_HOST =
+  'The server serves nothing while its key host is unavailable. To stop an intruder or a thief of this machine, run\n' +
+  `lockholm key cut-off there.\n${LIMIT_OF_KEY_HOST}`;
+
 /** Says what a thief of the machine gets, or what stopping one costs. */
-export const showCostOfSeal = ({ sealNeeds }: Plan): void => print(`\n${SEAL_COSTS[sealNeeds]}`);
+export const showCostOfSeal = ({ sealNeeds, settings }: Plan): void => print(`\n${settings.keyHost === null ? SEAL_COSTS[sealNeeds] : COST_OF_KEY_HOST}`);
 
 /** The figure is for calls of Encrypt, which take up to 245 bytes each, and 32 in the log's tree. */
 export const showGrowthOfLog = (): void =>
@@ -94,6 +103,7 @@ export function showNextSteps(plan: Plan): void {
   const { layout, rules, recovery, settings } = plan;
   const request = quoteForShell(layout.request);
   const identities = plan.sealNeeds === 'people' ? ' --share KEY_FILE_1 --share KEY_FILE_2' : '';
+  const hasSeal = settings.keyHost === null;
   const signers = rules?.people.map(({ name }) => name).join(', ');
   const lines = [
     ...selectCommands(layout),
@@ -102,13 +112,13 @@ export function showNextSteps(plan: Plan): void {
     signers &&
       `lockholm custodians approve ${request} --key SSH-KEY  # ${signers}, within ${REQUEST_DAYS} days`,
     signers && `lockholm custodians run ${request}`,
-    `lockholm backup drill --seal ${quoteForShell(join(recovery, 'seal'))}${identities}`,
+    `lockholm backup drill${hasSeal ? ` --seal ${quoteForShell(join(recovery, 'seal'))}${identities}` : ''}`,
     'lockholm doctor',
   ];
   print(`\nNext:\n  ${lines.filter(Boolean).join('\n  ')}`);
   if (settings.store !== null)
     print(
-      'On each further machine, put the settings, the seal and the other files that they name at the same paths, then:\n' +
+      `On each further machine, put the settings, the ${hasSeal ? 'seal' : 'pre-shared key'} and the other files that they name at the same paths, then:\n` +
         `  lockholm init --another-node${layout.isSystem ? '' : ` --folder ${quoteForShell(layout.folder)}`}`,
     );
   print(
@@ -119,14 +129,15 @@ export function showNextSteps(plan: Plan): void {
 /** Lists each secret, where it is, and who should keep it. */
 export function showSecrets({ settings, recovery, rules }: Plan): void {
   const server = settings.store === null ? 'this server' : 'each node';
+  const hasSeal = settings.keyHost === null;
   const secrets = [
-    ['seal', settings.seal, server],
-    ['copy of the seal', join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
+    [hasSeal ? 'seal' : 'pre-shared key', sealOrKey(settings), server],
+    ['copy of the seal', hasSeal && join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
     ['root access key', join(recovery, 'credentials'), 'the owner of the first account, off this machine'],
     [
       'copies of the files below',
       recoveryFiles(settings).length > 0 && recovery,
-      'with the copy of the seal',
+      hasSeal ? 'with the copy of the seal' : 'a security officer, in a safe',
     ],
     ['key for TLS', settings.tlsKey ?? authorityKeyPath(settings.data), server],
     ['database password', settings.storePasswordFile, server],

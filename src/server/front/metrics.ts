@@ -172,6 +172,12 @@ const rows: Readonly<Record<string, Metric>> = {
       state.seal?.Slots.map(({ Kind }) => ({ state: Kind })),
     ),
   ),
+  key_hosts: by('state', 'The key host of this server, if it has one.', ({ state, watch }) =>
+    countStates(
+      ['available', 'unavailable'],
+      state.seal?.KeyHost && [{ state: watch.keyHostProblem === undefined ? 'available' : 'unavailable' }],
+    ),
+  ),
   start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
   resident_memory_bytes: single('Memory of the front.', () => process.memoryUsage.rss()),
 };

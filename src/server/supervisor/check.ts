@@ -42,7 +42,7 @@ process.setuid(+uid);
 fs.accessSync(path, fs.constants.R_OK);`;
 
 /** Root can read every file, so it also tries as the server's user, who owns the data folder. */
-function requireReadable(path: string, data: string): void {
+export function requireReadable(path: string, data: string): void {
   accessSync(path, constants.R_OK);
   const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
   if (owner === undefined || owner.uid === 0) return;

@@ -8,13 +8,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
-import { Nodes, SingleServer, type Site, startHost } from './lost-machines.ts';
+import { Nodes, SingleServer, type Site, startHost, WithKeyHost } from './lost-machines.ts';
 
 await requireMachines();
 const network = await createNetwork();
 after(() => network[Symbol.asyncDispose]());
 const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/lost-machines.md'), 'utf8');
 const single = new SingleServer(network);
+const withKeyHost = new WithKeyHost(network);
 const nodes = new Nodes(network);
 
 /**
@@ -48,6 +49,14 @@ const rows: readonly { lost: string; site: Site; replace(follow: Follow): Promis
     lost: "a tenant's HSM machine",
     site: single,
     replace: async (follow) => follow(await single.replaceTenantMachine()),
+  },
+  {
+    lost: 'the key host',
+    site: withKeyHost,
+    async replace(follow) {
+      await follow(await withKeyHost.replaceKeyHost());
+      await withKeyHost.deliverKey();
+    },
   },
   {
     lost: 'a node',
@@ -122,7 +131,8 @@ test('the page has a row for each machine that is lost here, and no other', () =
 });
 
 describe('any one machine can be lost', { concurrency: true }, () => {
-  for (const [name, site] of Object.entries({ 'one server': single, 'several nodes': nodes }))
+  const sites = { 'one server': single, 'a server with a key host': withKeyHost, 'several nodes': nodes };
+  for (const [name, site] of Object.entries(sites))
     describe(name, { concurrency: false }, () => {
       before(() => site.setUp());
       for (const { lost, replace } of rows.filter((row) => row.site === site))

@@ -1,9 +1,10 @@
 /**
- * The two installations whose machines lost-machines.platform.test.ts destroys, and what their tenant stores.
+ * The installations whose machines lost-machines.platform.test.ts destroys, and what their tenant stores.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Disk } from '../../support/disks.ts';
+import { shellBlocks } from '../../support/documents.ts';
 import type { Machine, Network } from '../../support/machines.ts';
 
 const RECOVERY = '/media/safe/lockholm';
@@ -169,6 +170,55 @@ export class SingleServer extends Site {
     this.#hsms = await this.start('own');
     await this.tenant.copyTo(this.#hsms, ...TENANT_FILES, 'lockholm-secrets');
     return this.#hsms;
+  }
+}
+
+/** A server and its key host, set up with the commands of docs/operate/key-host.md. */
+export class WithKeyHost extends Site {
+  #server!: Machine;
+  #keyHost!: Machine;
+  #keyHostSafe!: Disk;
+
+  protected get operator(): Machine {
+    return this.#server;
+  }
+
+  async setUp(): Promise<void> {
+    const [onKeyHost = '', onServer = ''] = shellBlocks('docs/operate/key-host.md');
+    this.#keyHostSafe = this.network.createDisk(64);
+    [this.#server] = await Promise.all([this.start('api'), this.#startKeyHost()]);
+    this.tenant = this.#server;
+    await this.#server.mount(this.network.createDisk(64), '/mnt/seal');
+    await this.#server.mount(this.network.createDisk(), '/mnt/backups');
+    await this.#server.mount(this.safe, '/media/safe');
+    await this.#keyHost.run(onKeyHost.replace('10.0.0.5', this.#server.address));
+    await this.deliverKey();
+    await this.#server.run(onServer.replace('keys.example.com', 'api.example.com'));
+    // The machines share the clock of the host, which may not be synchronised.
+    for (const machine of [this.#server, this.#keyHost]) await machine.run('lockholm doctor --accept clock');
+    await this.giveProfile(`${RECOVERY}/ca.pem`);
+    await this.#server.run('lockholm key-store create vault --profile shop');
+  }
+
+  /** The machines run no SSH server, so this `scp` only keeps its arguments for `deliverKey`. */
+  async #startKeyHost(): Promise<void> {
+    this.#keyHost = await this.start('vault');
+    await this.#keyHost.mount(this.#keyHostSafe, '/media/safe');
+    await this.#keyHost.run('cd /usr/local/bin; cat > scp; chmod +x scp', {
+      input: '#!/bin/sh\nprintf "%s %s" "$1" "$2" > ~/scp-arguments\n',
+    });
+  }
+
+  /** Like `scp`, this keeps the owner and the mode of a file that exists. */
+  async deliverKey(): Promise<void> {
+    const [source, , target] = (await this.#keyHost.run('cat scp-arguments')).split(/[ :]/);
+    await this.#server.run(`umask 077; cat > ${target}`, { input: await this.#keyHost.run(`cat ${source}`) });
+  }
+
+  async replaceKeyHost(): Promise<Machine> {
+    await this.#keyHost.destroy();
+    await this.#startKeyHost();
+    return this.#keyHost;
   }
 }
 

@@ -1,0 +1,120 @@
+/**
+ * `lockholm seal move`: makes a stopped server use a key host that has a copy of its seal, and erases the seal
+ * here (docs/operate/key-host.md#move-an-existing-server).
+ *
+ * The settings change last. Otherwise an interruption would leave a seal that no setting names, and so no
+ * check finds. A repetition finds no seal, and only changes the settings.
+ */
+import { accessSync, constants, existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Command } from 'commander';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { syncFolder } from '../../base/files/durable-file.ts';
+import { actAsOwner } from '../../base/files/folder-owner.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { usersNotePath } from '../../keys/seal/owner.ts';
+import { nextSealPath } from '../../keys/seal/server-seal.ts';
+import { otherSeals, type SealReply } from '../../keys/seal/state.ts';
+import { openCommandKeys, useKeyHost } from '../../server/key-host/commands.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { requireReadable } from '../../server/supervisor/check.ts';
+import { addShareOption, type FindShares, givenShares } from '../backup/bucket.ts';
+import { DeclarationsFile } from '../custody/declarations-file.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { filesBeside } from '../init/layout.ts';
+import type { Site } from '../init/plan.ts';
+import { checkSite } from '../init/preflight.ts';
+import { findServiceUser } from '../init/service.ts';
+import { makePrivate, PRIVATE } from '../init/steps.ts';
+import { isThisMachine, LIMIT_OF_KEY_HOST } from '../key-host/machine.ts';
+import { print } from '../output.ts';
+import type { Flags } from '../program.ts';
+import { findSettingsFile } from '../settings-file.ts';
+
+const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
+
+const NEXT_STEPS = `
+The key host protects only the key material that is created after a rotation there.
+${LIMIT_OF_KEY_HOST}
+
+Next, start the server, and then:
+  lockholm seal rotate --permit  # on the key host
+  lockholm seal rotate --yes
+  lockholm backup drill
+  lockholm doctor  # on both machines`;
+
+export function registerMove(seal: Command, settingsFor: (flags: Flags) => Settings): void {
+  const command = seal
+    .command('move')
+    .description('make a stopped server use a key host that has a copy of its seal, and erase the seal here')
+    .requiredOption('--key-host <host:port>', 'the address of the key host')
+    .requiredOption('--key-host-key <file>', 'its pre-shared key, which stays at this path')
+    .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .option('--yes', 'confirm that the seal is erased; without this, the key host is only checked');
+  addShareOption(command).action(async ({ keyHost, keyHostKey, config: flag, yes }, self) => {
+    const config = findSettingsFile(flag);
+    if (config === undefined) throw refusal('Name the server’s settings file with --config.');
+    const before = settingsFor({ config });
+    if (before.keyHost !== null) throw refusal(`${config} names a key host already.`);
+    const withoutSeal = { seal: join(before.data, 'seal'), sealCommand: '', sealPkcs11: '' };
+    const settings = settingsFor({ config, keyHost, keyHostKey, ...withoutSeal });
+    const site = { layout: filesBeside(resolve(config)), settings };
+    using _stopped = await requireStopped(before.data);
+    await requireSameSeal(before, settings, givenShares(self));
+    if (!yes) throw refusal(`The key host has this seal. To erase ${before.seal}, add --yes.`);
+    await adoptKey(site);
+    await eraseSeal(before.seal);
+    await writeSettings(site, keyHost);
+    print(`${before.seal} is erased, and ${config} names the key host.\n${NEXT_STEPS}`);
+  });
+}
+
+/** Rejects if a server runs on the folder. None can start until the result is disposed. */
+async function requireStopped(data: string): Promise<Disposable> {
+  using _owner = actAsOwner(data);
+  return { [Symbol.dispose]: await lockDataFolder(data, 'lock') };
+}
+
+/** Rejects unless the key host has opened a copy of the seal, and no other seal would stay here. */
+async function requireSameSeal(before: Settings, after: Settings, findShares: FindShares): Promise<void> {
+  using remote = await useKeyHost(after);
+  if (!existsSync(before.seal)) return;
+  using local = await openCommandKeys(before, findShares, 'The key host must prove that it has this seal');
+  const theirs = await remote.backend.call({ call: 'backup-key' });
+  const ours = await local.backend.call({ call: 'backup-key' });
+  if (ours.Rotating) throw refusal('The seal is being rotated. Start the server, so that it completes that.');
+  if (!isDeepStrictEqual(identityOf(theirs), identityOf(ours)))
+    throw refusal(`${theirs.Path} is not a current copy of ${ours.Path}. Set up the key host with one.`);
+  const { host } = assertDefined(after.keyHost ?? undefined, 'key host');
+  if (theirs.Path === `${host}:${ours.Path}` && (await isThisMachine(host)))
+    throw refusal(`The key host runs on this machine, and uses ${ours.Path} itself.`);
+  const others = otherSeals(ours).map(({ Path }) => Path);
+  if (others.length > 0) throw refusal(`First move these seals off this machine: ${others.join(', ')}.`);
+}
+
+/** The backup key is derived from the root key, so only an open copy of the same seal has it. */
+const identityOf = ({ BackupKey, Slots }: SealReply) => [BackupKey?.key, Slots.map(({ Id }) => Id)];
+
+/** Gives the pre-shared key to the service, and rejects unless the remaining steps can succeed. */
+async function adoptKey(site: Site): Promise<void> {
+  const { keyHostKey, data } = site.settings;
+  accessSync(dirname(site.layout.settings), constants.W_OK);
+  checkSite(site);
+  await makePrivate(keyHostKey, PRIVATE, findServiceUser(site));
+  requireReadable(keyHostKey, data);
+}
+
+async function eraseSeal(seal: string): Promise<void> {
+  for (const path of [nextSealPath(seal), usersNotePath(seal), seal]) await rm(path, { force: true });
+  await syncFolder(dirname(seal));
+}
+
+async function writeSettings({ layout, settings }: Site, address: string): Promise<void> {
+  const file = await DeclarationsFile.open(layout.settings);
+  for (const key of ['seal', 'seal-command', 'seal-pkcs11']) file.delete(key);
+  file.set('key-host', address);
+  file.set('key-host-key', settings.keyHostKey);
+  await file.write();
+}

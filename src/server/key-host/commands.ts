@@ -1,0 +1,100 @@
+/**
+ * The seal as drills, restores and `doctor` use it. They open it themselves, or connect to the key host of
+ * the settings. In that case the root key never reaches this machine.
+ */
+
+import { assertDefined } from '../../base/ids.ts';
+import { type FindShares, requireOpenSeal } from '../../keys/seal/backup-key.ts';
+import { requireOpensPoint, requireSealOpens } from '../../keys/seal/restore-check.ts';
+import { ServerSeal } from '../../keys/seal/server-seal.ts';
+import type { BackupKey, SealedPoint, SealState } from '../../keys/seal/state.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { KeyBackend } from '../supervisor/key-backend.ts';
+import { LocalKeys } from '../supervisor/local-keys.ts';
+import { connectKeyHost } from './client.ts';
+import { KeyHostError, type Role } from './messages.ts';
+
+/** An open seal. Disposing of it ends the connection to a key host. */
+export interface CommandKeys extends Disposable {
+  readonly backend: KeyBackend;
+  /** Rejects, with advice for the operator, unless the seal opens the point. */
+  requireOpens(point: SealedPoint): Promise<void>;
+  /** MUST be called before the process gives up its access to the seal's file. */
+  holdKeys(): void;
+}
+
+/**
+ * Rejects, with advice for the operator, if the seal stays closed. `need` is a sentence without its full stop
+ * that says why it is needed. A refused PIN is recorded in `pinFolder`.
+ */
+export async function openCommandKeys(
+  settings: Settings,
+  findShares: FindShares,
+  need: string,
+  pinFolder?: string,
+): Promise<CommandKeys> {
+  if (settings.keyHost !== null) return useKeyHost(settings);
+  const seal = await requireOpenSeal(settings, findShares, need, pinFolder);
+  return {
+    backend: new LocalKeys(seal),
+    requireOpens: (point) => requireOpensPoint(settings, seal, point),
+    holdKeys: () => seal.holdKeys(),
+    [Symbol.dispose]: () => undefined,
+  };
+}
+
+/** Rejects with one sentence if the key host is unreachable or sealed, or refuses a client of this role. */
+export async function useKeyHost(settings: Settings, role?: Role): Promise<CommandKeys> {
+  const backend = await connectKeyHost(settings, role);
+  const { obstacle } = backend;
+  if (obstacle !== undefined) {
+    backend.close();
+    throw new KeyHostError('unavailable', obstacle.message);
+  }
+  return {
+    backend,
+    requireOpens: (point) => requireKeyHostOpens(backend, point),
+    holdKeys: () => undefined,
+    [Symbol.dispose]: () => backend.close(),
+  };
+}
+
+async function requireKeyHostOpens(backend: KeyBackend, point: SealedPoint): Promise<void> {
+  if (await backend.opensDomainState(point.domainState)) return;
+  const { Path, Generation } = await backend.call({ call: 'describe' });
+  throw new KeyHostError(
+    'refused',
+    `${Path}, of generation ${Generation}, does not open the point of ${new Date(point.time).toISOString()}. Start a second ` +
+      `key host with generation ${point.generation} of the seal of its server, and name that with --key-host and ` +
+      '--key-host-key. Nothing was changed.',
+  );
+}
+
+/** Returns the key of a repository in a bucket. */
+export const backupKeyOfBackend = async (backend: KeyBackend): Promise<BackupKey> =>
+  assertDefined((await backend.call({ call: 'backup-key' })).BackupKey, 'backup key');
+
+/** Like `backupKeyOfBackend`, for the seal of the settings. Rejects if that stays closed. */
+export async function fetchBackupKey(settings: Settings, findShares: FindShares): Promise<BackupKey> {
+  using keys = await openCommandKeys(settings, findShares, 'A backup in a bucket is encrypted');
+  return await backupKeyOfBackend(keys.backend);
+}
+
+/** Like `requireSealOpens`. A key host must be available, because nothing else can be checked about it. */
+export async function checkSealOpens(
+  settings: Settings,
+  point: SealedPoint,
+  findShares: FindShares,
+): Promise<'opens' | 'absent' | 'closed'> {
+  if (settings.keyHost === null) return requireSealOpens(settings, point, findShares);
+  using keys = await useKeyHost(settings);
+  await keys.requireOpens(point);
+  return 'opens';
+}
+
+/** Describes the seal of the settings, which may be closed. Rejects with advice for the operator. */
+export async function readSealState(settings: Settings): Promise<SealState> {
+  if (settings.keyHost === null) return new ServerSeal(settings.seal, () => settings).describe();
+  const backend = await connectKeyHost(settings);
+  return backend.call({ call: 'describe' }).finally(() => backend.close());
+}
