@@ -28,9 +28,8 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-key-host-page-')));
-const [apiPort, adminPort, hostPort, secondPort] = await reservePorts(4).then((first) =>
-  [0, 1, 2, 3].map((offset) => first + offset),
-);
+const apiPort = await reservePorts();
+const [adminPort, hostPort, secondPort] = [apiPort + 1, apiPort + 2, apiPort + 3];
 const at = (...path: readonly string[]): string => join(root, ...path);
 
 /** A folder with the paths of a machine. `lockholm init` installs into it, as for a user. */
