@@ -43,8 +43,9 @@ const flags = settingRows.filter(isFlag);
 const backupSettings: BackupSettings = {
   flags,
   seal: (given) => settingsFor(given).seal,
+  hasKeyHost: (given) => settingsFor(given).keyHost !== null,
   requireSealOpens: async (given, point, findShares) =>
-    (await import('./keys/seal/restore-check.ts')).requireSealOpens(
+    (await import('./server/key-host/commands.ts')).checkSealOpens(
       serverSettingsFor(given),
       point,
       findShares,
@@ -52,7 +53,7 @@ const backupSettings: BackupSettings = {
   store: settingsFor,
   bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
   key: async (given, findShares) =>
-    (await import('./keys/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
+    (await import('./server/key-host/commands.ts')).fetchBackupKey(settingsFor(given), findShares),
 };
 
 const commands = new Map<string, Register>([
@@ -128,10 +129,8 @@ const commands = new Map<string, Register>([
       (await import('./cli/doctor.ts')).registerDoctor(program, {
         settings: settingsFor,
         startProblems,
-        async describeSeal(settings) {
-          const { ServerSeal } = await import('./keys/seal/server-seal.ts');
-          return new ServerSeal(settings.seal, () => settings).describe();
-        },
+        describeSeal: async (settings) =>
+          (await import('./server/key-host/commands.ts')).readSealState(settings),
       }),
   ],
   ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
@@ -164,6 +163,14 @@ const commands = new Map<string, Register>([
       }),
   ],
   ['seal unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
+  [
+    'seal move',
+    async (program) => (await import('./cli/seal/move.ts')).registerMove(program, serverSettingsFor),
+  ],
+  [
+    'key cut-off',
+    async (program) => (await import('./cli/key-host/cut-off.ts')).registerCutOff(program, settingsFor),
+  ],
   ['key rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],
   ['orders', async (program) => (await import('./cli/orders.ts')).registerOrders(program)],
   ['custody', async (program) => (await import('./cli/custody.ts')).registerCustody(program)],

@@ -31,10 +31,10 @@ type NamedFinding = Finding & { readonly Check: string };
 export function registerDoctor(program: Command, parts: DoctorParts): void {
   addServerOptions(program.command('doctor'))
     .summary('check that a server is fit for real data')
-    .description('check that a server or key host is fit for real data, also while it is down; changes nothing')
-    .addOption(
-      new Option('--accept <checks...>', 'show their problems, but do not fail').choices(names),
+    .description(
+      'check that a server or key host is fit for real data, also while it is down; changes nothing',
     )
+    .addOption(new Option('--accept <checks...>', 'show their problems, but do not fail').choices(names))
     .addHelpText(
       'after',
       '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',

@@ -1,7 +1,12 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
 
 import type { Command, CommandUnknownOpts } from 'commander';
-import { type BackupKey, type SealedPoint, type SealState, SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
+import {
+  type BackupKey,
+  type SealedPoint,
+  type SealState,
+  SHARES_TO_KEY_HOST,
+} from '../../keys/seal/state.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../server/platform/bucket/settings.ts';
@@ -49,7 +54,9 @@ export const addBucketOptions = optionGroup((command, settings: BackupSettings) 
 );
 
 export const addSealOptions = optionGroup((command, settings: BackupSettings) => {
-  const withFlags = setElsewhere<{ seal?: string; keyHost?: string }>()(addFlags(command, settings, SEAL_FLAGS));
+  const withFlags = setElsewhere<{ seal?: string; keyHost?: string }>()(
+    addFlags(command, settings, SEAL_FLAGS),
+  );
   return addShareOption(withFlags).hook('preAction', (self) => {
     if (self.opts().share !== undefined && settings.hasKeyHost(settingFlags(self)))
       throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);

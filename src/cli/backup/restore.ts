@@ -181,7 +181,9 @@ function nextSteps(
       : [
           `Start lockholm volume host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
         ]),
-    ...(seal === undefined || existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
+    ...(seal === undefined || existsSync(seal)
+      ? []
+      : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',

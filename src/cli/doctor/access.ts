@@ -102,7 +102,8 @@ const sandbox: Check = (checkup) => {
       'This system offers no Landlock, so a flaw in the server could reveal the seal.',
       SANDBOX_PAGE,
     );
-  const [setting, secret] = settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
+  const [setting, secret] =
+    settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
   return [
     ...found.Readable.map((path) =>

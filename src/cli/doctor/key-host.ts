@@ -3,10 +3,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../../base/ids.ts';
 import { waitingFor } from '../../keys/seal/state.ts';
-import type { KeyHostState } from '../../server/key-host/operator.ts';
 import { SEAL_COPY } from '../init/recovery-folder.ts';
+import { callKeyHost } from '../key-host/client.ts';
 import { isThisMachine } from '../key-host/machine.ts';
-import { callUnchecked } from '../operator-client.ts';
 import { quoteForShell } from '../output.ts';
 import { describeSeal, sealAdvice } from '../seal/show.ts';
 import { isWide } from './access.ts';
@@ -55,7 +54,7 @@ const running: Check = async (checkup) => {
   const { settings, outage, command } = checkup;
   if (!outage?.isRunning) return problem('The key host does not run.', startLine(checkup, 'key', 'host'));
   const state = await describeSeal(settings.data);
-  const { Address, Connections } = await callUnchecked<KeyHostState>(settings.data, 'DescribeKeyHost', {});
+  const { Address, Connections } = await callKeyHost(settings.data, 'DescribeKeyHost');
   return [
     state.Sealed && problem(waitingFor({ ...state, KeyHost: { Address } }), command('seal', 'unseal')),
     Connections.length === 0 && note('No server is connected.', 'lockholm doctor  # on the server'),

@@ -41,7 +41,9 @@ const settings: Check = (checkup) => {
     command,
   } = checkup;
   const hasSameSeal =
-    keyHost === null ? status?.Seal.Path === seal : status?.SealState.KeyHost?.Address === hostAndPort(keyHost);
+    keyHost === null
+      ? status?.Seal.Path === seal
+      : status?.SealState.KeyHost?.Address === hostAndPort(keyHost);
   return [
     ...startProblems.map((text) => problem(text, command('serve', '--check'))),
     status !== undefined &&

@@ -26,7 +26,8 @@ function launch(site: Site, words: readonly string[]) {
   });
   child.stdout?.resume();
   const lastLines = () => log.trim().split('\n').slice(-5).join('\n');
-  const failure = () => new Failure(`lockholm ${words[0] === 'key' ? 'key host' : words[0]} failed:\n${lastLines()}`);
+  const failure = () =>
+    new Failure(`lockholm ${words[0] === 'key' ? 'key host' : words[0]} failed:\n${lastLines()}`);
   return { child, failure, succeeded: once(child, 'close').then(([code]) => code === 0) };
 }
 

@@ -18,8 +18,8 @@ import { readSealState } from '../../server/key-host/commands.ts';
 import { loadSettings } from '../../server/settings/settings.ts';
 import { hostAndPort } from '../../server/startup/endpoint.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { callKeyHost } from '../key-host/client.ts';
 import { isKeyHostFile, LIMIT_OF_KEY_HOST } from '../key-host/machine.ts';
-import { callUnchecked } from '../operator-client.ts';
 import { print, quoteForShell } from '../output.ts';
 import { asUsageError } from '../settings-file.ts';
 import { readAnswers } from './answers.ts';
@@ -95,7 +95,9 @@ export async function restoreKeyHost(path: string, given: Answers, isDryRun: boo
   const { seal, keyHostKey } = plan.settings;
   const isRestored = [own, seal, keyHostKey, unit].every(existsSync);
   if (!isRestored) await checkMachine(plan, copy);
-  const steps = isRestored ? startSteps(plan) : stepsAround(plan, ['seal', seal, () => installSeal(plan, copy)]);
+  const steps = isRestored
+    ? startSteps(plan)
+    : stepsAround(plan, ['seal', seal, () => installSeal(plan, copy)]);
   // A machine that has lost only a disk keeps its unit.
   const due = steps.filter(([, where]) => where !== unit || !existsSync(unit));
   await runSteps(due, isDryRun);
@@ -162,7 +164,7 @@ async function startService({ settings }: MachinePlan): Promise<void> {
   if (status !== 0) throw new Failure(stderr.trim());
   const deadline = performance.now() + START_MS;
   const options = { isTransient: () => performance.now() < deadline, pauseMs: 100 };
-  await retry(() => callUnchecked(settings.data, 'DescribeKeyHost', {}), options).catch(() => {
+  await retry(() => callKeyHost(settings.data, 'DescribeKeyHost'), options).catch(() => {
     throw new Failure('The key host does not start. For the cause: journalctl --unit lockholm');
   });
 }

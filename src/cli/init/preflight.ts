@@ -70,7 +70,8 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   await checkKeyHost(plan);
   // An earlier run has written this file before it began to fill the database.
   const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
-  if (settings.store !== null && !existsSync(precedesData)) await requireNewDatabase(settings.store, settings);
+  if (settings.store !== null && !existsSync(precedesData))
+    await requireNewDatabase(settings.store, settings);
   const objects =
     settings.objects && (await import('../../server/services/s3/index.ts')).contentBucketOf(settings);
   for (const bucket of [backupBucket(settings), objects])
@@ -127,7 +128,12 @@ export function requireUnused({ layout, settings, recovery }: MachinePlan): void
   if (file !== undefined)
     throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
   // These folders become private, and some change their owner, which must not happen to other files.
-  const folders = [data, dirname(sealOrKey(settings)), recovery, ...(backup === null || isBucketUrl(backup) ? [] : [backup])];
+  const folders = [
+    data,
+    dirname(sealOrKey(settings)),
+    recovery,
+    ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
+  ];
   const isExpected = (path: string) => keyHost !== null && path === keyHostKey;
   const used = folders.find((folder) => namesIn(folder).some((name) => !isExpected(join(folder, name))));
   if (used !== undefined)

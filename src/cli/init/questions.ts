@@ -135,7 +135,10 @@ export const questions: readonly Question[] = [
     text: 'where you have put the key host’s pre-shared key, on another disk',
     applies: hasKeyHost,
   }),
-  ...setting('key-host-allow', { text: 'with --as-key-host: the IP addresses of its servers', applies: never }),
+  ...setting('key-host-allow', {
+    text: 'with --as-key-host: the IP addresses of its servers',
+    applies: never,
+  }),
   ...setting('seal', {
     text: 'the file that unlocks the data, on another disk',
     applies: hasSeal,

@@ -13,7 +13,13 @@ import { layoutFor } from './layout.ts';
 import type { Site } from './plan.ts';
 import { checkSite, namesIn, requireFreePorts } from './preflight.ts';
 import { type Answers, passedSettings } from './questions.ts';
-import { type NamedFile, recoveryFiles, requireTrusted, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+import {
+  type NamedFile,
+  recoveryFiles,
+  requireTrusted,
+  SEAL_COPY,
+  SETTINGS_COPY,
+} from './recovery-folder.ts';
 import { sealOrKey } from './service.ts';
 
 export interface RestorePlan extends Site {

@@ -27,7 +27,14 @@ import { userSettingsLink } from './layout.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
-import { addServiceUser, findServiceUser, prometheusText, sealOrKey, unitText, writtenFolders } from './service.ts';
+import {
+  addServiceUser,
+  findServiceUser,
+  prometheusText,
+  sealOrKey,
+  unitText,
+  writtenFolders,
+} from './service.ts';
 
 export type Step = readonly [what: string, where: string, run: () => Promise<void> | void];
 
@@ -203,7 +210,8 @@ export function refuseLostSeal({ settings: { seal, data }, recovery, isKeyHost }
 /** Fills the recovery folder. That of a server with a key host gets no seal. */
 export async function saveCopies(plan: MachinePlan): Promise<void> {
   const { seal, keyHost } = plan.settings;
-  if (keyHost === null) await ensureFile(join(plan.recovery, SEAL_COPY), await readServiceFile(seal), PRIVATE);
+  if (keyHost === null)
+    await ensureFile(join(plan.recovery, SEAL_COPY), await readServiceFile(seal), PRIVATE);
   const others = [{ copy: SETTINGS_COPY, path: plan.layout.settings }, ...recoveryFiles(plan.settings)];
   for (const file of others.filter(({ path }) => existsSync(path)))
     await ensureFile(join(plan.recovery, file.copy), await readFile(file.path), PRIVATE);

@@ -2,6 +2,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/words/seal-steps.ts';
 import { authorityKeyPath } from '../../server/operator/tls/authority-files.ts';
@@ -78,7 +79,8 @@ const COST_OF_KEY_HOST =
   `lockholm key cut-off there.\n${LIMIT_OF_KEY_HOST}`;
 
 /** Says what a thief of the machine gets, or what stopping one costs. */
-export const showCostOfSeal = ({ sealNeeds, settings }: Plan): void => print(`\n${settings.keyHost === null ? SEAL_COSTS[sealNeeds] : COST_OF_KEY_HOST}`);
+export const showCostOfSeal = ({ sealNeeds, settings }: Plan): void =>
+  print(`\n${settings.keyHost === null ? SEAL_COSTS[sealNeeds] : COST_OF_KEY_HOST}`);
 
 /** The figure is for calls of Encrypt, which take up to 245 bytes each, and 32 in the log's tree. */
 export const showGrowthOfLog = (): void =>
@@ -98,6 +100,10 @@ export function selectCommands(layout: Layout): readonly string[] {
     : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
 }
 
+/** Until this has run, the custody report gives a key host no credit. */
+export const declareKeyHost = (host: string): string =>
+  `lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}  # or --provider NAME --provider-law LAW`;
+
 /** Lists the commands that complete the server. */
 export function showNextSteps(plan: Plan): void {
   const { layout, rules, recovery, settings } = plan;
@@ -109,6 +115,7 @@ export function showNextSteps(plan: Plan): void {
     ...selectCommands(layout),
     startCommand(layout),
     ...(plan.sealNeeds === 'people' ? quorumLines(plan) : []),
+    settings.keyHost && declareKeyHost(settings.keyHost.host),
     signers &&
       `lockholm custodians approve ${request} --key SSH-KEY  # ${signers}, within ${REQUEST_DAYS} days`,
     signers && `lockholm custodians run ${request}`,
@@ -132,7 +139,11 @@ export function showSecrets({ settings, recovery, rules }: Plan): void {
   const hasSeal = settings.keyHost === null;
   const secrets = [
     [hasSeal ? 'seal' : 'pre-shared key', sealOrKey(settings), server],
-    ['copy of the seal', hasSeal && join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
+    [
+      'copy of the seal',
+      hasSeal && join(recovery, 'seal'),
+      'a security officer, in a safe: no backup has it',
+    ],
     ['root access key', join(recovery, 'credentials'), 'the owner of the first account, off this machine'],
     [
       'copies of the files below',

@@ -4,12 +4,14 @@ import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { actAsOwner } from '../../base/files/folder-owner.ts';
-import { type CutOff, replaceKeyHostKey } from '../../server/key-host/cut-off.ts';
+import { replaceKeyHostKey } from '../../server/key-host/cut-off.ts';
+import type { CutOff } from '../../server/key-host/operator.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../failure.ts';
-import { callUnchecked, OperatorFailure } from '../operator-client.ts';
+import { OperatorFailure } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions, type Flags, givenFlags } from '../program.ts';
+import { callKeyHost } from './client.ts';
 import { LIMIT_OF_KEY_HOST } from './machine.ts';
 
 export function registerCutOff(key: Command, settingsFor: (flags: Flags) => Settings): void {
@@ -26,7 +28,7 @@ export function registerCutOff(key: Command, settingsFor: (flags: Flags) => Sett
 async function cutOff(settings: Settings): Promise<CutOff> {
   if (settings.keyHost !== null)
     throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
-  return callUnchecked<CutOff>(settings.data, 'CutOff', {}).catch((error: unknown) => {
+  return callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
     return cutOffWhileStopped(settings, error);
   });

@@ -28,6 +28,7 @@ import type { Site } from '../init/plan.ts';
 import { checkSite } from '../init/preflight.ts';
 import { findServiceUser } from '../init/service.ts';
 import { makePrivate, PRIVATE } from '../init/steps.ts';
+import { declareKeyHost } from '../init/summary.ts';
 import { isThisMachine, LIMIT_OF_KEY_HOST } from '../key-host/machine.ts';
 import { print } from '../output.ts';
 import type { Flags } from '../program.ts';
@@ -35,13 +36,14 @@ import { findSettingsFile } from '../settings-file.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
-const NEXT_STEPS = `
+const nextSteps = (host: string): string => `
 The key host protects only the key material that is created after a rotation there.
 ${LIMIT_OF_KEY_HOST}
 
 Next, start the server, and then:
   lockholm seal rotate --permit  # on the key host
   lockholm seal rotate --yes
+  ${declareKeyHost(host)}
   lockholm backup drill
   lockholm doctor  # on both machines`;
 
@@ -61,13 +63,14 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
     const withoutSeal = { seal: join(before.data, 'seal'), sealCommand: '', sealPkcs11: '' };
     const settings = settingsFor({ config, keyHost, keyHostKey, ...withoutSeal });
     const site = { layout: filesBeside(resolve(config)), settings };
+    const { host } = assertDefined(settings.keyHost ?? undefined, 'key host');
     using _stopped = await requireStopped(before.data);
     await requireSameSeal(before, settings, givenShares(self));
     if (!yes) throw refusal(`The key host has this seal. To erase ${before.seal}, add --yes.`);
     await adoptKey(site);
     await eraseSeal(before.seal);
     await writeSettings(site, keyHost);
-    print(`${before.seal} is erased, and ${config} names the key host.\n${NEXT_STEPS}`);
+    print(`${before.seal} is erased, and ${config} names the key host.\n${nextSteps(host)}`);
   });
 }
 

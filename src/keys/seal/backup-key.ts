@@ -1,10 +1,9 @@
 /** Opens the seal for a command that reads a backup, where no server is running. */
 import { dirname } from 'node:path';
-import { assertDefined } from '../../base/ids.ts';
 import { SealError } from './file/error.ts';
 import type { SealFileSettings } from './program.ts';
 import { ServerSeal } from './server-seal.ts';
-import { type BackupKey, type SealState, slotInWords } from './state.ts';
+import { type SealState, slotInWords } from './state.ts';
 
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
@@ -40,11 +39,3 @@ export async function requireOpenSeal(
   });
   throw new SealError('refused', `${need}, and no slot opened ${settings.seal}:${slots.join('')}`);
 }
-
-/** The seal MUST be open. */
-export const backupKeyFrom = async (seal: ServerSeal): Promise<BackupKey> =>
-  assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
-
-/** Rejects with SealError if no slot opens the seal. */
-export const openBackupKey = async (settings: SealFileSettings, findShares: FindShares): Promise<BackupKey> =>
-  backupKeyFrom(await requireOpenSeal(settings, findShares, 'A backup in a bucket is encrypted'));

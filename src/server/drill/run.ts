@@ -8,21 +8,18 @@ import { join } from 'node:path';
 import { openDataFolder } from '../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
 import { MIB } from '../../base/lru-cache.ts';
-import { backupKeyFrom, requireOpenSeal } from '../../keys/seal/backup-key.ts';
-import { requireOpensPoint } from '../../keys/seal/restore-check.ts';
-import type { ServerSeal } from '../../keys/seal/server-seal.ts';
 import { type DrillCounts, recordDrill } from '../backup/drill-record.ts';
 import { captureGraceMs } from '../backup/problems.ts';
 import { bucketRepository } from '../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../backup/repository/cipher.ts';
 import { type RestoreResult, restoreBackup } from '../backup/restore/restore.ts';
+import { backupKeyOfBackend, type CommandKeys, openCommandKeys } from '../key-host/commands.ts';
 import { allTables } from '../operator/subsystems.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import { backupBucket } from '../settings/backup.ts';
 import { loadSettings, type Settings } from '../settings/settings.ts';
 import { DRILL_ARGUMENT } from '../startup/ipc.ts';
 import { createScratch } from '../supervisor/drill-scratch.ts';
-import { LocalKeys } from '../supervisor/local-keys.ts';
 import { frontProgram } from '../supervisor/serve.ts';
 import { startSupervisor } from '../supervisor/supervisor.ts';
 import type { DrillOptions, DrillResult } from './contract.ts';
@@ -36,7 +33,7 @@ const RESERVED_BYTES = 4096 * MIB;
 interface Drill extends DrillOptions {
   readonly settings: Settings;
   readonly repository: string;
-  readonly seal: ServerSeal;
+  readonly keys: CommandKeys;
   readonly scratch: string;
 }
 
@@ -54,17 +51,18 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
   // Root keeps its own, because it must not write into another user's folder.
   const isOwner = statSync(settings.data, { throwIfNoEntry: false })?.uid === process.getuid?.();
   const pinFolder = isOwner ? settings.data : undefined;
-  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup', pinFolder);
+  using keys = await openCommandKeys(settings, options.findShares, 'A drill decrypts the backup', pinFolder);
+  const { Rotating, Path: seal } = await keys.backend.call({ call: 'describe' });
   // A front that starts with such a seal would complete the rotation, and rewrite the file.
-  if (seal.isRotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
-  becomeOwner(settings.data, seal);
+  if (Rotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
+  becomeOwner(settings.data, keys);
   const { path: data } = await openDataFolder(settings.data);
   await using closing = new AsyncDisposableStack();
   const scratch = await createScratch(data, options.scratch ?? data, closing);
   const record = (passed: boolean, unproved: number) =>
-    recordDrill(data, { time: Date.now(), passed, repository, seal: settings.seal, unproved });
+    recordDrill(data, { time: Date.now(), passed, repository, seal, unproved });
   try {
-    const drill = { ...options, settings, repository, seal, scratch };
+    const drill = { ...options, settings, repository, keys, scratch };
     const copy = join(scratch, 'data');
     const restored = await restoreCopy(drill, copy);
     const counts = await readCopy(drill, copy);
@@ -99,10 +97,10 @@ function classifyLosses(
 }
 
 /** Root can read the seal's copy, which the server's user cannot. The rest of the drill runs as that user. */
-function becomeOwner(data: string, seal: ServerSeal): void {
+function becomeOwner(data: string, keys: CommandKeys): void {
   const owner = findOtherOwner(data);
   if (owner === undefined) return;
-  seal.holdKeys();
+  keys.holdKeys();
   process.chdir('/');
   process.setgroups?.([]);
   process.setgid?.(owner.gid);
@@ -111,16 +109,20 @@ function becomeOwner(data: string, seal: ServerSeal): void {
 
 const sum = (counts: DrillCounts['read']): number => Object.values(counts).reduce((a, b) => a + b, 0);
 
-async function restoreCopy({ settings, repository, seal, scratch, signal, progress }: Drill, data: string) {
+async function restoreCopy({ settings, repository, keys, scratch, signal, progress }: Drill, data: string) {
   const bucket = backupBucket(settings);
   return restoreBackup({
     backup: repository,
     repository:
-      bucket && bucketRepository(new BucketClient(bucket), new RepositoryCipher(await backupKeyFrom(seal))),
+      bucket &&
+      bucketRepository(
+        new BucketClient(bucket),
+        new RepositoryCipher(await backupKeyOfBackend(keys.backend)),
+      ),
     data,
     tables: allTables,
     waitsForContent: true,
-    checkSeal: (point) => requireOpensPoint(settings, seal, point),
+    checkSeal: (point) => keys.requireOpens(point),
     progress(bytes) {
       signal.throwIfAborted();
       requireReserve(scratch);
@@ -135,15 +137,17 @@ function requireReserve(folder: string): void {
     throw new Error('The disk has no space for a copy of the data. Name a folder on another with --scratch.');
 }
 
-async function readCopy({ settings, seal, signal, progress }: Drill, data: string): Promise<DrillCounts> {
+async function readCopy({ settings, keys, signal, progress }: Drill, data: string): Promise<DrillCounts> {
   signal.throwIfAborted();
   // The copy gets the default settings, so it has no address of the live database, repository, bucket or
-  // hosts.
-  const own = loadSettings({
-    flags: { data, seal: settings.seal, sandbox: settings.sandbox },
-    env: {},
-    cwd: data,
-  });
+  // hosts. It needs the seal or the key host only to keep their files out of its sandbox.
+  const { seal, keyHost, keyHostKey, sandbox } = settings;
+  const own = {
+    ...loadSettings({ flags: { data, sandbox }, env: {}, cwd: data }),
+    seal,
+    keyHost,
+    keyHostKey,
+  };
   let result: DrillCounts | undefined;
   let problem: string | undefined;
   const onProblem = (message: string): void => {
@@ -152,7 +156,7 @@ async function readCopy({ settings, seal, signal, progress }: Drill, data: strin
   const supervisor = startSupervisor({
     front: { ...frontProgram(own), argv: [DRILL_ARGUMENT] },
     data,
-    keys: new LocalKeys(seal),
+    keys: keys.backend,
     isSealShared: true,
     onDrill(counts, isComplete) {
       progress('decrypted', counts.bytes);

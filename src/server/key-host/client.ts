@@ -250,17 +250,17 @@ export const openKeyHost: OpenKeyBackend = async (settings) =>
   });
 
 /**
- * Connects for a command, which cannot change the seal. It reads the pre-shared key only once, so it may give
- * up its rights afterwards. The key host may be sealed. Rejects with advice for the operator.
+ * Connects for a command, which in the default role cannot change the seal. It reads the pre-shared key only
+ * once, so it may give up its rights afterwards. The key host may be sealed. Rejects with advice for the
+ * operator.
  */
-export async function connectKeyHost({
-  keyHost,
-  keyHostKey,
-  data,
-}: Pick<Settings, 'keyHost' | 'keyHostKey' | 'data'>): Promise<KeyBackend> {
+export async function connectKeyHost(
+  { keyHost, keyHostKey, data }: Pick<Settings, 'keyHost' | 'keyHostKey' | 'data'>,
+  role: Role = 'command',
+): Promise<KeyBackend> {
   const key = await readPresharedKey(keyHostKey, KEY_HOST);
   const address = assertDefined(keyHost ?? undefined, 'key host');
-  const client = new KeyHostClient({ address, data, readKey: async () => key, role: () => 'command' });
+  const client = new KeyHostClient({ address, data, readKey: async () => key, role: () => role });
   await client.connected().catch((error: unknown) => {
     client.close();
     throw error;

@@ -4,12 +4,6 @@ import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncFolder } from '../../base/files/durable-file.ts';
 import { createPresharedKey, KEY_HOST } from '../../keys/hsm-host/preshared-key.ts';
-import type { KeyHostState } from './operator.ts';
-
-/** The answer to `CutOff`: the path of the new key, and the connections that have ended. */
-export interface CutOff extends Pick<KeyHostState, 'Connections'> {
-  readonly KeyFile: string;
-}
 
 /** The earlier key is removed first, so it is void even if a full disk refuses the new one. */
 export async function replaceKeyHostKey(path: string): Promise<void> {

@@ -18,6 +18,11 @@ export interface KeyHostState {
   readonly Connections: readonly { readonly From: string; readonly Server: string; readonly Since: string }[];
 }
 
+/** The answer to `CutOff`: the path of the new pre-shared key, and the connections that have ended. */
+export interface CutOff extends Pick<KeyHostState, 'Connections'> {
+  readonly KeyFile: string;
+}
+
 export interface OperatorParts {
   readonly data: string;
   readonly address: string;
@@ -25,6 +30,8 @@ export interface OperatorParts {
   readonly listener: KeyHostListener;
   /** Reads the pre-shared key and the listed addresses again. Rejects with advice for the operator. */
   reload(): Promise<void>;
+  /** Ends all connections, and resolves with the path of a new pre-shared key. Rejects like `reload`. */
+  cutOff(): Promise<string>;
   readonly log: Log;
 }
 
@@ -41,6 +48,10 @@ export async function serveOperator(parts: OperatorParts): Promise<() => Promise
 }
 
 async function answer(parts: OperatorParts, request: IncomingMessage): Promise<Reply> {
+  if (request.url === '/CutOff') {
+    const { Connections } = describe(parts);
+    return [200, { Connections, KeyFile: await parts.cutOff() } satisfies CutOff];
+  }
   if (request.url === '/ReloadKeyHost') await parts.reload();
   if (request.url === '/ReloadKeyHost' || request.url === '/DescribeKeyHost') return [200, describe(parts)];
   return (

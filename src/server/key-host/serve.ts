@@ -16,6 +16,7 @@ import type { Settings } from '../settings/settings.ts';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { holdsData } from '../supervisor/preflight.ts';
 import { openAndLog } from '../supervisor/sealed.ts';
+import { replaceKeyHostKey } from './cut-off.ts';
 import { HostedSeal } from './hosted-seal.ts';
 import { KeyHostListener } from './listener.ts';
 import { serveOperator } from './operator.ts';
@@ -48,10 +49,11 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   if (!existsSync(settings.keyHostKey)) await createPresharedKey(settings.keyHostKey, KEY_HOST);
   const reloads = new TaskQueue();
   const reload = () => reloads.run(() => readAdmission(listener, read));
+  const cutOff = () => reloads.run(() => replaceAdmission(listener, read));
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
-  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, reload, log }));
+  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, reload, cutOff, log }));
 
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<void>();
@@ -60,7 +62,9 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
     stopped.resolve();
   };
   const reloadAndLog = () => reload().catch((error) => log('not-reloaded', { reason: messageOf(error) }));
-  process.on('SIGTERM', stop).on('SIGINT', stop);
+  // The channel to a parent closes if `lockholm init` is killed.
+  process.on('SIGTERM', stop).on('SIGINT', stop).once('disconnect', stop);
+  process.channel?.unref();
   // On a terminal, SIGHUP means that the terminal was closed.
   process.on('SIGHUP', isatty(0) ? stop : reloadAndLog);
   void openAndLog(seal.keys, stopping.signal, log);
@@ -96,6 +100,23 @@ async function loadSeal(settings: Settings, read: () => Settings): Promise<Hoste
   // As on a node, a changed seal takes effect only if the operator installs it.
   rmSync(nextSealPath(seal), { force: true });
   return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal);
+}
+
+/** The connections end first, so a failure leaves every server cut off. Returns the path of the new key. */
+async function replaceAdmission(listener: KeyHostListener, read: () => Settings): Promise<string> {
+  listener.admit({ key: undefined, networks: [] });
+  try {
+    const { keyHostKey } = read();
+    await replaceKeyHostKey(keyHostKey);
+    await readAdmission(listener, read);
+    log('key-replaced', {});
+    return keyHostKey;
+  } catch (cause) {
+    throw new Error(
+      `The servers are cut off, but a restart may admit them again. Mend this, and repeat the command: ${messageOf(cause)}`,
+      { cause },
+    );
+  }
 }
 
 /** If the settings or the key cannot be read, no server is admitted: the operator may want to cut one off. */

@@ -16,11 +16,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { storePath } from '../../../src/base/files/data-files.ts';
 import { newDomainState, sealDomainState } from '../../../src/keys/engine/domain-state.ts';
-import { openBackupKey } from '../../../src/keys/seal/backup-key.ts';
+import { type FindShares, requireOpenSeal } from '../../../src/keys/seal/backup-key.ts';
 import { createSeal } from '../../../src/keys/seal/create.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { recordSealUser, requireUnusedSeal, usersNotePath } from '../../../src/keys/seal/owner.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
+import type { SealFileSettings } from '../../../src/keys/seal/program.ts';
 import { requireSealOpens } from '../../../src/keys/seal/restore-check.ts';
 import { retiredPath, ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import {
@@ -215,6 +216,8 @@ test('the front reports the advice of the supervisor as SealException', async ()
 });
 
 test('the key of a backup needs an open seal, and the refusal says whose shares open it', async () => {
+  const openBackupKey = async (...given: [SealFileSettings, FindShares]) =>
+    (await (await requireOpenSeal(...given, 'It is encrypted')).call({ call: 'backup-key' })).BackupKey;
   const key = await openBackupKey(settings(), noShares);
   await keepOnlyQuorum();
   await assert.rejects(openBackupKey(settings(), noShares), /2 of ana, ben, cho: name the file of each/);

@@ -67,7 +67,10 @@ class Machine {
   }
 
   async #run(line: string): Promise<string> {
-    const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${this.#adapt(line)}`, this.#options);
+    const { code, stdout, stderr } = await runShell(
+      `${lockholmFunction}\n${this.#adapt(line)}`,
+      this.#options,
+    );
     assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
     // Only a service of the system is started by `init` itself.
     if (this === keyHost && line.startsWith('lockholm init')) await this.start();
@@ -167,7 +170,8 @@ async function follow(...all: readonly (string | undefined)[]): Promise<string> 
 
 function kms(): KMSClient {
   const profile = readFileSync(CREDENTIALS, 'utf8');
-  const [, accessKeyId = '', secretAccessKey = ''] = /key_id = (\S+)\n.*access_key = (\S+)/.exec(profile) ?? [];
+  const [, accessKeyId = '', secretAccessKey = ''] =
+    /key_id = (\S+)\n.*access_key = (\S+)/.exec(profile) ?? [];
   return new KMSClient({
     endpoint: `https://127.0.0.1:${apiPort}`,
     region: 'us-east-1',
@@ -290,7 +294,9 @@ describe('an existing server', () => {
   test('keeps its seal while it runs, and if the key host has another', async () => {
     await server.replace();
     await keyHost.replace();
-    await follow(setUpServer?.replace(/--key-host .*key-host-key/, '--seal /mnt/seal/seal').replace(/.*drill/, ''));
+    await follow(
+      setUpServer?.replace(/--key-host .*key-host-key/, '--seal /mnt/seal/seal').replace(/.*drill/, ''),
+    );
     await encryptSecret();
     mkdirSync(keyHost.path('media/old/lockholm'), { recursive: true, mode: 0o700 });
     createSealFile(keyHost.path('media/old/lockholm/seal'));
