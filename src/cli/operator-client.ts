@@ -2,7 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
-import { type SealState, waitingFor } from '../keys/seal/state.ts';
+import { KEY_HOST_REASON, type SealState, waitingFor } from '../keys/seal/state.ts';
 import { HELD, type Hold } from '../server/backup/recover/hold.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
@@ -96,6 +96,15 @@ const askHealth = (data: string): Promise<Unready | undefined> =>
 /** Returns why the server on `data` is not ready, if it gives a reason. Never rejects. */
 export const unreadyReason = async (data: string): Promise<string | undefined> =>
   (await askHealth(data))?.reason;
+
+/**
+ * Returns why the key host of the server on `data` is unavailable, if it is. A call would wait for the key
+ * host, and then fail without naming it. Never rejects.
+ */
+export async function findKeyHostOutage(data: string): Promise<string | undefined> {
+  const reason = await unreadyReason(data);
+  return reason?.startsWith(KEY_HOST_REASON) ? reason : undefined;
+}
 
 /** Whether a held server runs on `data`. Never rejects. */
 export const reportsHold = async (data: string): Promise<boolean> =>

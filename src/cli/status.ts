@@ -7,7 +7,7 @@ import { DATABASE_SILENT } from '../server/platform/database/catch-up.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
-import { callOperator, OperatorFailure, unreadyReason } from './operator-client.ts';
+import { callOperator, findKeyHostOutage, OperatorFailure, unreadyReason } from './operator-client.ts';
 import type { OptionsOf } from './options.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
@@ -26,10 +26,17 @@ type Options = OptionsOf<typeof defineCommand>;
 
 export function registerStatus(program: Command): void {
   defineCommand(program).action(async (options) => {
+    const outage = await findKeyHostOutage(options.data);
+    if (outage !== undefined) {
+      showOutage('KeyHostUnavailable', outage, options);
+      throw new Failure('The server runs, but the rest of its status needs the key host.');
+    }
     const status = await callOperator(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
       const isOutage =
         error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;
-      throw isOutage ? showOutage(options) : error;
+      if (!isOutage) throw error;
+      showOutage('DatabaseUnavailable', DATABASE_SILENT, options);
+      throw new Failure('The node runs, but the rest of its status needs the database.');
     });
     try {
       showStatus(status, options);
@@ -48,14 +55,12 @@ function showStatus(status: Status, { json, check }: Options): void {
     throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
 }
 
-/** Prints the one problem that a node can report without its database, and returns the command's failure. */
-function showOutage({ json }: Options): Failure {
-  const Kind = 'DatabaseUnavailable';
+/** Prints the one problem that a server can report without its database or its key host. */
+function showOutage(Kind: 'DatabaseUnavailable' | 'KeyHostUnavailable', Detail: string, { json }: Options): void {
   const { level, summary, advice } = serverProblems.kinds[Kind];
-  const Problems = [{ Kind, Level: level, Summary: summary, Detail: DATABASE_SILENT, Advice: advice }];
+  const Problems = [{ Kind, Level: level, Summary: summary, Detail, Advice: advice }];
   if (json) printJson({ Problems });
   else printFacts([['problems', ...problemsText({ Problems })]]);
-  return new Failure('The node runs, but the rest of its status needs the database.');
 }
 
 const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
@@ -147,13 +152,10 @@ function backupText({ Backup }: Status): readonly string[] {
   ];
 }
 
-function keyHostText({ SealState: { KeyHost } }: Status): readonly string[] {
-  if (KeyHost === undefined) return [];
-  return [`${KeyHost.Address}, ${KeyHost.Problem === undefined ? 'connected' : 'UNAVAILABLE'}`];
-}
+const keyHostText = ({ SealState: { KeyHost } }: Status): readonly string[] =>
+  KeyHost === undefined ? [] : [KeyHost.Problem ?? `${KeyHost.Address}, connected`];
 
-function sealText({ Seal, Sealed, SealState: { Slots, KeyHost } }: Status): string {
-  if (KeyHost?.Problem !== undefined) return `not known; last seen as a ${Seal.Kind} (${Seal.Path})`;
+function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
   const danger = Slots.some(({ Kind }) => Kind === 'file')
     ? ', beside the data: anyone with both can read everything'
     : '; an earlier seal with the slot file still opens the data';

@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { SealState } from '../../keys/seal/state.ts';
 import type { Status } from '../../server/operator/operations/get-status.ts';
 import type { Settings } from '../../server/settings/settings.ts';
-import { callOperator, OperatorFailure } from '../operator-client.ts';
+import { callOperator, findKeyHostOutage, OperatorFailure } from '../operator-client.ts';
 import { quoteForShell } from '../output.ts';
 import type { Flags } from '../program.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
@@ -38,7 +38,7 @@ export interface Checkup {
   /** The next start uses these. A running server may have others, so checks look at its status too. */
   readonly settings: Settings;
   readonly status: Status | undefined;
-  /** Why there is no status. `isRunning` is set for a server that is sealed, held or without its database. */
+  /** Why there is no status. `isRunning` is set for a server that is sealed or held, or lacks its database or key host. */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
   /** The seal of the running server, and that of the settings, as far as they can be read. */
@@ -62,11 +62,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
   const settings = parts.settings(flags);
   const named = findSettingsFile(flags.config);
   const file = named === undefined ? undefined : resolve(named);
-  let outage: Checkup['outage'];
-  const status = await callOperator(settings.data, 'GetStatus', {}).catch((error: unknown) => {
-    outage = { reason: messageOf(error), isRunning: error instanceof OperatorFailure };
-    return undefined;
-  });
+  const { status, outage } = await askStatus(settings.data);
   const config = file === undefined ? [] : ['--config', file];
   const data = parts.settings({ config: file }).data === settings.data ? [] : ['--data', settings.data];
   const line = (...words: readonly string[]) => ['lockholm', ...words].map(quoteForShell).join(' ');
@@ -88,6 +84,16 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
     command: (...words) => line(...words, ...config, ...data),
     set: (...pairs) => line('admin', 'set', ...pairs, ...config),
   };
+}
+
+async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage'>> {
+  const withoutStatus = (reason: string, isRunning: boolean) => ({ status: undefined, outage: { reason, isRunning } });
+  const ofKeyHost = await findKeyHostOutage(data);
+  if (ofKeyHost !== undefined) return withoutStatus(`The server is not ready: ${ofKeyHost}.`, true);
+  return callOperator(data, 'GetStatus', {}).then(
+    (status) => ({ status, outage: undefined }),
+    (error: unknown) => withoutStatus(messageOf(error), error instanceof OperatorFailure),
+  );
 }
 
 /** The finding of a check that only a running server can answer. */

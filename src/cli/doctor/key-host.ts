@@ -13,14 +13,12 @@ import { type Check, note, problem } from './check.ts';
 import { dataChecks, findDataBeside } from './data.ts';
 import { operationChecks, startLine } from './operation.ts';
 
-const sealOfServer: Check = async ({ settings, seals, sealProblem, status, command, set }) => {
+const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set }) => {
   const { keyHost, keyHostKey } = settings;
   const { host } = assertDefined(keyHost ?? undefined, 'key host');
   const folder = findDataBeside(keyHostKey, settings);
-  // The check `server` reports the outage that a running server has noticed.
-  const isReported = status?.Problems.some(({ Kind }) => Kind === 'KeyHostUnavailable');
   return [
-    sealProblem !== undefined && !isReported && problem(sealProblem, 'lockholm doctor  # on the key host'),
+    sealProblem !== undefined && problem(sealProblem, 'lockholm doctor  # on the key host'),
     (await isThisMachine(host)) &&
       problem('The key host is this machine, so root here has the seal.', set('key-host=OTHER-MACHINE:4571')),
     seals.some(({ KeyHost, KeyHostSince }) => KeyHost !== undefined && KeyHostSince === undefined) &&

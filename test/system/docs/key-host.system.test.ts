@@ -189,7 +189,7 @@ async function encryptSecret(): Promise<void> {
 }
 
 async function assertSecretIsRead(): Promise<void> {
-  await server.expect(0, 'lockholm admin wait');
+  await server.expect(0, 'lockholm admin wait --config service/lockholm.yaml');
   const { Plaintext = [] } = await kms().send(new DecryptCommand({ CiphertextBlob }));
   assert.equal(Buffer.from(Plaintext).toString(), 'secret');
 }
@@ -253,9 +253,10 @@ describe('a new server with a key host', () => {
     assert.match(await server.expect(2, 'lockholm key cut-off'), /Run this on its key host/);
     assert.match(await follow(cutOff), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
-    assert.match(await server.expect(0, 'lockholm status'), /^key host +\S+, UNAVAILABLE$/m);
+    assert.match(await server.expect(1, 'lockholm status'), /KeyHostUnavailable \(unready\): the key host has another/);
+    assert.match(await server.expect(0, 'lockholm seal show'), /has another pre-shared key: copy its key/);
     assert.match(await metrics(), /lockholm_key_hosts\{state="unavailable"\} 1/);
-    assert.match(await server.problems(), /^server: KeyHostUnavailable [^\n]*$/);
+    assert.match(await server.problems(), /^server: The server is not ready: the key host.*\nseal: .*copy its key.*$/);
     await follow(copyKey);
     await assertSecretIsRead();
   });
