@@ -56,7 +56,11 @@ function showStatus(status: Status, { json, check }: Options): void {
 }
 
 /** Prints the one problem that a server can report without its database or its key host. */
-function showOutage(Kind: 'DatabaseUnavailable' | 'KeyHostUnavailable', Detail: string, { json }: Options): void {
+function showOutage(
+  Kind: 'DatabaseUnavailable' | 'KeyHostUnavailable',
+  Detail: string,
+  { json }: Options,
+): void {
   const { level, summary, advice } = serverProblems.kinds[Kind];
   const Problems = [{ Kind, Level: level, Summary: summary, Detail, Advice: advice }];
   if (json) printJson({ Problems });

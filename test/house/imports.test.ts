@@ -78,7 +78,12 @@ test('commands start without loading a service', () => {
 test('commands make unchecked calls only to draft a request, to run one, and to a key host', () => {
   assert.deepEqual(
     sourceFiles().filter((path) => /\bcallUnchecked\b/.test(codeOnly(read(path)))),
-    ['src/cli/custodians/request.ts', 'src/cli/key-host/client.ts', 'src/cli/operator-client.ts', 'src/cli/run.ts'],
+    [
+      'src/cli/custodians/request.ts',
+      'src/cli/key-host/client.ts',
+      'src/cli/operator-client.ts',
+      'src/cli/run.ts',
+    ],
   );
 });
 

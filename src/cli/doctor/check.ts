@@ -87,7 +87,10 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
 }
 
 async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage'>> {
-  const withoutStatus = (reason: string, isRunning: boolean) => ({ status: undefined, outage: { reason, isRunning } });
+  const withoutStatus = (reason: string, isRunning: boolean) => ({
+    status: undefined,
+    outage: { reason, isRunning },
+  });
   const ofKeyHost = await findKeyHostOutage(data);
   if (ofKeyHost !== undefined) return withoutStatus(`The server is not ready: ${ofKeyHost}.`, true);
   return callOperator(data, 'GetStatus', {}).then(

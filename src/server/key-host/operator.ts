@@ -11,7 +11,7 @@ import type { KeyBackend } from '../supervisor/key-backend.ts';
 import { answerAboutSeal } from '../supervisor/sealed.ts';
 import type { KeyHostListener } from './listener.ts';
 
-/** The answer to `DescribeKeyHost` and `ReloadKeyHost`. */
+/** The answer to `DescribeKeyHost`. */
 export interface KeyHostState {
   readonly Address: string;
   /** `Server` is the name that the client states. */
@@ -28,9 +28,7 @@ export interface OperatorParts {
   readonly address: string;
   readonly keys: KeyBackend;
   readonly listener: KeyHostListener;
-  /** Reads the pre-shared key and the listed addresses again. Rejects with advice for the operator. */
-  reload(): Promise<void>;
-  /** Ends all connections, and resolves with the path of a new pre-shared key. Rejects like `reload`. */
+  /** Ends all connections, and resolves with the path of a new pre-shared key. Rejects with advice. */
   cutOff(): Promise<string>;
   readonly log: Log;
 }
@@ -52,8 +50,7 @@ async function answer(parts: OperatorParts, request: IncomingMessage): Promise<R
     const { Connections } = describe(parts);
     return [200, { Connections, KeyFile: await parts.cutOff() } satisfies CutOff];
   }
-  if (request.url === '/ReloadKeyHost') await parts.reload();
-  if (request.url === '/ReloadKeyHost' || request.url === '/DescribeKeyHost') return [200, describe(parts)];
+  if (request.url === '/DescribeKeyHost') return [200, describe(parts)];
   return (
     (await answerAboutSeal(parts.keys, request, parts.log)) ??
     refusal(

@@ -53,7 +53,7 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
-  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, reload, cutOff, log }));
+  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, cutOff, log }));
 
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<void>();

@@ -8,11 +8,11 @@ import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { callUnchecked } from '../../../src/cli/operator-client.ts';
 import { encodeBinding, tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
 import { EngineClient } from '../../../src/keys/engine/protocol/client.ts';
-import { createPresharedKey, KEY_HOST, readPresharedKey } from '../../../src/keys/hsm-host/preshared-key.ts';
+import { KEY_HOST, readPresharedKey } from '../../../src/keys/hsm-host/preshared-key.ts';
 import { KeyHostClient } from '../../../src/server/key-host/client.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { startKeyHost } from '../../support/key-host.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
@@ -138,8 +138,7 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
   await t.test('after the cut-off, neither it nor the server can sign', async () => {
     await engine.call('loadDomain', { blob });
     await engine.call('sign', forgery);
-    await createPresharedKey(host.keyFile, KEY_HOST);
-    assert.deepEqual(Object(await callUnchecked(host.data, 'ReloadKeyHost', {})).Connections, []);
+    assert.equal((await lockholm(['key', 'cut-off', '--data', host.data])).code, 0);
     const refused = assert.rejects(engine.call('sign', forgery), { code: 'unavailable' });
     const request = { KeyId: signer.facts.keyId, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
     assert.ok((await anyCaller(server)('kms:Sign', request)).status >= 500);

@@ -253,10 +253,16 @@ describe('a new server with a key host', () => {
     assert.match(await server.expect(2, 'lockholm key cut-off'), /Run this on its key host/);
     assert.match(await follow(cutOff), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
-    assert.match(await server.expect(1, 'lockholm status'), /KeyHostUnavailable \(unready\): the key host has another/);
+    assert.match(
+      await server.expect(1, 'lockholm status'),
+      /KeyHostUnavailable \(unready\): the key host has another/,
+    );
     assert.match(await server.expect(0, 'lockholm seal show'), /has another pre-shared key: copy its key/);
     assert.match(await metrics(), /lockholm_key_hosts\{state="unavailable"\} 1/);
-    assert.match(await server.problems(), /^server: The server is not ready: the key host.*\nseal: .*copy its key.*$/);
+    assert.match(
+      await server.problems(),
+      /^server: The server is not ready: the key host.*\nseal: .*copy its key.*$/,
+    );
     await follow(copyKey);
     await assertSecretIsRead();
   });
