@@ -12,8 +12,8 @@ import { encodeBinding, tokenKinds } from '../../../src/keys/engine/protocol/bin
 import { EngineClient } from '../../../src/keys/engine/protocol/client.ts';
 import { KEY_HOST, readPresharedKey } from '../../../src/keys/hsm-host/preshared-key.ts';
 import { KeyHostClient } from '../../../src/server/key-host/client.ts';
-import { lockholm } from '../../support/command-line.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { startKeyHost } from '../../support/key-host.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
