@@ -58,6 +58,7 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
     files.push(join(dirname(folder), DEFAULT_FILE));
   const ofEnvironment = frontFolders(here, {
     seal: env.LOCKHOLM_SEAL,
+    'key-host': env.LOCKHOLM_KEY_HOST,
     data: env.LOCKHOLM_DATA,
     backup: env.LOCKHOLM_BACKUP,
     'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
@@ -66,9 +67,9 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
   return [...ofEnvironment, ...ofFiles.flatMap(frontFoldersOfFile)].some((folder) => isWithin(here, folder));
 }
 
-/** Without the setting `seal`, the seal is in the data folder, and a planted file gains the front nothing. */
+/** Without `seal` or `key-host`, the seal is in the data folder, so a planted file gains nothing. */
 function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
-  if (!settings.seal) return [];
+  if (!settings.seal && !settings['key-host']) return [];
   return [settings.data ?? 'data', settings.backup, settings['lone-snapshots']].flatMap((path) =>
     typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
   );

@@ -178,7 +178,11 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'all other commands together',
-    entries: ['main.ts', ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/'))],
+    entries: [
+      'main.ts',
+      'server/key-host/commands.ts',
+      ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/')),
+    ],
     secrets:
       'What their user gives or receives: access keys, HSM passwords, unlock codes, shares, key material to import, and the blocks of a connected ' +
       'volume. `init`, `doctor`, `seal create`, `backup restore` with a seal, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',

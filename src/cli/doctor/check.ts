@@ -38,7 +38,10 @@ export interface Checkup {
   /** The next start uses these. A running server may have others, so checks look at its status too. */
   readonly settings: Settings;
   readonly status: Status | undefined;
-  /** Why there is no status. `isRunning` is set for a server that is sealed or held, or lacks its database or key host. */
+  /**
+   * Why there is no status. `isRunning` is set for a server that is sealed or held, or lacks its database or
+   * key host.
+   */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
   /** The seal of the running server, and that of the settings, as far as they can be read. */

@@ -21,7 +21,7 @@ export interface DrillRecord {
   readonly passed: boolean;
   /** The absolute path or `s3://` URL of the repository. */
   readonly repository: string;
-  /** The absolute path of the seal, or of the copy of it, that the drill used; on a key host, `HOST:/path`. */
+  /** The absolute path of the seal or copy that the drill used; on a key host, `HOST:/path`. */
   readonly seal: string;
   /** The number of items that a drill cannot try, such as objects under keys in HSMs. */
   readonly unproved: number;

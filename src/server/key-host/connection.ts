@@ -1,6 +1,6 @@
 /** A server's end of one control connection to its key host, with the lanes that belong to it. */
 
-import { createHmac, createSecretKey } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { Link } from '../../base/wire/link.ts';
@@ -44,7 +44,7 @@ export async function connect(address: ListenAddress, psk: Buffer, stop: AbortSi
   });
   return {
     call: link.call.bind(link),
-    keyId: createHmac('sha256', createSecretKey(psk)).update('lockholm key id').digest('hex').slice(0, 16),
+    keyId: hash('sha256', `lockholm key id ${psk.toString('hex')}`).slice(0, 16),
     isLocal: remoteAddress === localAddress || isLoopback(remoteAddress.replace(/^::ffff:/, '')),
     ended,
     openLane: (ticket) => open(laneIdentity(ticket)),
