@@ -37,7 +37,7 @@ test('the first screen asks, and only the command on the server keeps the answer
   await choose('Who runs this server?', 'We do');
   await choose('On whose machine?', 'Our own');
   await choose('Which law are you under?', 'German law');
-  await page.getByText('Use a key in HSMs on a second machine').waitFor();
+  await page.getByText('Move the seal to a key host').waitFor();
   assert.deepEqual(await declared(), before);
 
   const shown = await page.locator('.code-block').innerText();

@@ -143,6 +143,7 @@ class Reader {
       /^Make sure that it runs. Copy its pre-shared key/,
       () => this.#own.run(COPY_KEY).then(this.#stopServer),
     ],
+    [/^On the stopped server: (.*)/, (command) => this.#server.run(command)],
     [/^Start the server\.$/, () => this.restart(this.#flags)],
     [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
     [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],

@@ -14,7 +14,7 @@ const MOVE_SEAL = [
   'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
   'On the key host: lockholm init --as-key-host --existing-seal SEAL_COPY --key-host-allow SERVER_ADDRESS --recovery-folder RECOVERY_FOLDER',
   'Make sure that it runs. Copy its pre-shared key to the server as KEY_FILE, outside the data folder, and stop the server.',
-  'lockholm seal move --key-host KEY_HOST:4571 --key-host-key KEY_FILE --yes',
+  'On the stopped server: lockholm seal move --key-host KEY_HOST:4571 --key-host-key KEY_FILE --yes',
   'Start the server.',
 ];
 
