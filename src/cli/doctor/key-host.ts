@@ -53,8 +53,9 @@ const running: Check = async (checkup) => {
   if (!outage?.isRunning) return problem('The key host does not run.', startLine(checkup, 'key', 'host'));
   const state = await describeSeal(settings.data);
   const { Address, Connections } = await callKeyHost(settings.data, 'DescribeKeyHost');
+  const KeyHost = { Address, KeyId: '', IsLocal: true };
   return [
-    state.Sealed && problem(waitingFor({ ...state, KeyHost: { Address } }), command('seal', 'unseal')),
+    state.Sealed && problem(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')),
     Connections.length === 0 && note('No server is connected.', 'lockholm doctor  # on the server'),
   ];
 };
