@@ -15,7 +15,7 @@ export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 
  * plan may come from a file that the front can write.
  */
 export function frontPlan(settings: Settings, settingsFile?: string, more: readonly Need[] = []): LaunchPlan {
-  const { seal, data, recoveryFolder } = settings;
+  const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
   const needs = [...frontNeeds(settings), ...more];
   // In a container, the seal is a private copy of a secret that is mounted beside the other secrets.
   const besideFiles = needs.filter(({ access }) => access === 'file').map(({ path }) => dirname(path));
@@ -23,9 +23,11 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
     ...besideFiles.map((folder) => join(folder, basename(seal))),
     ...[data, recoveryFolder ?? data].map((folder) => join(folder, 'seal')),
   ];
+  // With the pre-shared key, the front could fetch the host secrets of HSMs from the key host.
+  const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
   return {
     needs,
-    secrets: [...new Set([seal, join(dirname(seal), 'next-seal'), ...copies])],
+    secrets: [...new Set([...own, ...copies])],
     // Without a settings file, a reload reads one that appears in the working folder.
     trusted: [
       resolve(settingsFile ?? 'lockholm.yaml'),

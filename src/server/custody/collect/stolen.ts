@@ -30,7 +30,7 @@ export interface TheftParts {
   readonly rows: Rows;
   readonly disks: Disks;
   readonly stolen: Stolen;
-  readonly accessKeysInFolder: Machine['accessKeysInFolder'];
+  readonly machine: Machine;
   readonly isMaterialWithheld: Sources['isMaterialWithheld'];
 }
 

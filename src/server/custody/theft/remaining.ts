@@ -62,8 +62,8 @@ export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]>
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
 
-async function* credentialsFile({ rows, accessKeysInFolder, account }: Scope): AsyncGenerator<TheftItem> {
-  const keys = await Array.fromAsync(accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
+async function* credentialsFile({ rows, machine, account }: Scope): AsyncGenerator<TheftItem> {
+  const keys = await Array.fromAsync(machine.accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
   if (keys.some((key) => key?.value.account === account && key.value.status === 'Active'))
     yield {
       Kind: 'access-key',

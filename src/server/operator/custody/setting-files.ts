@@ -42,6 +42,7 @@ const settingFiles = {
   objectsCredentials: 'bucket-credentials',
   storePasswordFile: 'database-password',
   volumeHostKey: 'volume-host-key',
+  keyHostKey: 'key-host-key',
   init: 'init-material',
   tlsKey,
   xksTlsKey: tlsKey,
@@ -63,6 +64,7 @@ const settingFiles = {
   facts: 'no file',
   hsmAllowList: 'no file',
   hsmNetwork: 'no file',
+  keyHostAllow: 'no file',
   objects: 'no file',
   objectsEndpoint: 'no file',
   objectsRegion: 'no file',
@@ -91,6 +93,7 @@ const isUsed: Readonly<Record<SecretSetting, (settings: Settings) => boolean>> =
   objectsCredentials: ({ objects }) => objects !== null,
   storePasswordFile: ({ store }) => store !== null,
   volumeHostKey: ({ volumeHost }) => volumeHost !== null,
+  keyHostKey: ({ keyHost }) => keyHost !== null,
   init: ({ init }) => init !== null && hasSecrets(init),
 };
 
