@@ -6,13 +6,12 @@
 import assert from 'node:assert/strict';
 import type { Shape } from '../../src/base/aws/shape.ts';
 import { services } from '../../src/server/services/index.ts';
-import { type S3Options, type S3Reply, s3Caller } from '../server/services/s3/s3-raw.ts';
-import type { Reachable } from '../system/clients/environment.ts';
+import { type Callee, type S3Options, type S3Reply, s3Caller } from '../server/services/s3/s3-raw.ts';
 
 /** `action` is the service and the operation, such as `iam:GetUser`. */
 export type AnyCall = (action: string, input?: object, options?: S3Options) => Promise<S3Reply>;
 
-export function anyCaller(server: Reachable): AnyCall {
+export function anyCaller(server: Callee): AnyCall {
   const send = s3Caller(server);
   return (action, input = {}, options = {}) => {
     const [service = '', Action] = action.split(':');

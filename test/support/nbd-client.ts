@@ -5,6 +5,8 @@ import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
 export interface NbdTarget {
+  /** The default is 127.0.0.1. */
+  readonly host?: string;
   readonly port: number;
   readonly identity: string;
   readonly psk: Uint8Array;
@@ -68,9 +70,9 @@ export class NbdClient implements Disposable {
   }
 
   /** Connects to a port on loopback or a Unix socket, and stops after the greeting. */
-  static async greet(to: number | string): Promise<NbdClient> {
+  static async greet(to: number | string, host = '127.0.0.1'): Promise<NbdClient> {
     const client = new NbdClient(
-      typeof to === 'string' ? connect(to) : connect({ port: to, host: '127.0.0.1', noDelay: true }),
+      typeof to === 'string' ? connect(to) : connect({ port: to, host, noDelay: true }),
     );
     assert.equal((await client.receive(18)).toString('latin1', 0, 16), 'NBDMAGICIHAVEOPT');
     client.socket.write(be(4, 3));
@@ -78,8 +80,11 @@ export class NbdClient implements Disposable {
   }
 
   /** Stops after the TLS handshake. */
-  static async secure({ port, identity, psk }: NbdTarget, tls: ConnectionOptions = {}): Promise<NbdClient> {
-    const plain = await NbdClient.greet(port);
+  static async secure(
+    { host, port, identity, psk }: NbdTarget,
+    tls: ConnectionOptions = {},
+  ): Promise<NbdClient> {
+    const plain = await NbdClient.greet(port, host);
     assert.equal((await plain.option(STARTTLS)).type, ACK);
     const pskCallback = () => ({ identity, psk: Buffer.from(psk) });
     const client = new NbdClient(

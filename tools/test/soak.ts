@@ -24,6 +24,11 @@ const soaks: NamedPrograms = {
     about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as npm test',
     defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
   },
+  year: {
+    file: 'test/system/year/soak.ts',
+    about: 'lives through 400 days with tenants and disasters: [--seed N] [--days N] [--nodes]',
+    needsBuild: true,
+  },
   pkcs11: {
     file: 'test/cli/hsm-bridge/conformance.ts',
     about: 'runs a PKCS#11 conformance suite against a cluster and SoftHSM',

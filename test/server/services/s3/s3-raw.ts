@@ -1,6 +1,7 @@
 /** S3 requests as they are on the wire, signed by aws4 with the credentials of a server. */
 import assert from 'node:assert/strict';
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
 import aws4 from 'aws4';
 import { standardLimits } from '../../../../src/server/platform/api/http/listener-limits.ts';
 import { type Credentials, type Reachable, readCredentials } from '../../../system/clients/environment.ts';
@@ -40,10 +41,14 @@ export const pathTo = (bucket: string, key: string): string =>
 
 export type S3Call = (method: string, path: string, options?: S3Options) => Promise<S3Reply>;
 
+/** Without a credentials file, each call needs `credentials`. `ca` is for HTTPS, in PEM. */
+export type Callee = Pick<Reachable, 'endpoint'> & Partial<Reachable> & { readonly ca?: string | undefined };
+
 /** `from`: the client's address, if it matters. */
-export function s3Caller(server: Reachable, from = '127.0.0.1'): S3Call {
-  const { hostname, port, host } = new URL(server.endpoint);
-  const agent = new Agent({ keepAlive: true, maxSockets: 16, localAddress: from });
+export function s3Caller(server: Callee, from = '127.0.0.1'): S3Call {
+  const { hostname, port, host, protocol } = new URL(server.endpoint);
+  const pool = { keepAlive: true, maxSockets: 16, localAddress: from };
+  const agent = protocol === 'https:' ? new HttpsAgent({ ...pool, ca: server.ca }) : new Agent(pool);
   return (method, path, options = {}) => {
     const body = options.body ?? '';
     const signed = aws4.sign(
@@ -60,12 +65,12 @@ export function s3Caller(server: Reachable, from = '127.0.0.1'): S3Call {
         body: body as string,
         extraHeadersToIgnore: Object.fromEntries((options.unsigned ?? []).map((name) => [name, true])),
       },
-      options.credentials ?? readCredentials(server.credentialsFile),
+      options.credentials ?? readCredentials(server.credentialsFile ?? ''),
     );
     const request = { path, headers: { ...(signed.headers as Record<string, string>) }, body };
     options.alter?.(request);
     return send(
-      { hostname, port, agent, method, path: request.path, headers: request.headers },
+      { protocol, hostname, port, agent, method, path: request.path, headers: request.headers },
       request.body,
       options.beforeBody,
     );

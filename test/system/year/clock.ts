@@ -1,0 +1,82 @@
+/**
+ * The clock of the year. The soak and all that it starts run under clock.c, so the programs are unchanged,
+ * and Node's timers, OpenSSL and PostgreSQL all see the same time.
+ *
+ * Time is skipped only while every process is idle, because a skip ends each deadline that is pending. The
+ * pace of the year therefore depends on the work, and a busy machine makes it slower but causes no timeouts.
+ */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../../../src/base/errors.ts';
+import { descendantsOf } from '../chaos/processes.ts';
+
+export const HOUR_MS = 3_600_000;
+
+/** Compiles the library into a folder that sandboxed processes can read. Returns the variables to use it. */
+export function compileClock(folder: string) {
+  const [library, file] = [join(folder, 'clock.so'), join(folder, 'clock')];
+  writeFileSync(file, new Uint32Array(1));
+  const names = [`-DLIBRARY="${library}"`, `-DCLOCK_FILE="${file}"`];
+  const source = join(import.meta.dirname, 'clock.c');
+  execFileSync('cc', ['-O2', '-shared', '-fPIC', ...names, '-o', library, source, '-ldl']);
+  return { LD_PRELOAD: library, YEAR_CLOCK: file };
+}
+
+let skippedSeconds = 0;
+
+/** Returns the milliseconds that have really passed since this process began. */
+export const realTime = (): number => performance.now() - skippedSeconds * 1000;
+
+function advance(seconds: number): void {
+  skippedSeconds += seconds;
+  writeFileSync(process.env.YEAR_CLOCK ?? '', Uint32Array.of(skippedSeconds), { flag: 'r+' });
+}
+
+/** Whether a thread runs, waits for a core or waits for the disk: proc_pid_stat(5). */
+const isBusy = (pid: number, thread: number | string): boolean =>
+  /\) [RD] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'latin1'));
+
+/** Work can move from a thread that was not yet looked at to one that was, so main threads get two looks. */
+function isIdle(): boolean {
+  const pids = descendantsOf(process.pid).slice(1);
+  const isAnyMainBusy = () => pids.some((pid) => isBusy(pid, pid));
+  const isAnyBusy = () => pids.some((pid) => readdirSync(`/proc/${pid}/task`).some((id) => isBusy(pid, id)));
+  try {
+    return !isAnyMainBusy() && !isAnyBusy() && !isAnyMainBusy();
+  } catch {
+    // A process or a thread has just ended.
+    return false;
+  }
+}
+
+/** Returns false if there is still work after `ms` real milliseconds. */
+async function becomesIdle(ms: number): Promise<boolean> {
+  for (const began = realTime(); !isIdle(); await sleep(40)) if (realTime() - began > ms) return false;
+  return true;
+}
+
+const PATIENCE_MS = 180_000;
+
+/** Moves all clocks ahead, once no process has work to do. */
+export async function skip(ms: number): Promise<void> {
+  if (!(await becomesIdle(PATIENCE_MS))) throw new Error('the processes never become idle');
+  advance(Math.round(ms / 1000));
+}
+
+/**
+ * Repeats `attempt` until it does not throw, and returns its result. Between attempts it waits until all
+ * processes are idle, and skips a second. It throws the last error after three real minutes.
+ */
+export async function eventually<T>(what: string, attempt: () => Promise<T> | T): Promise<T> {
+  for (const began = realTime(); ; ) {
+    try {
+      return await attempt();
+    } catch (cause) {
+      if (realTime() - began > PATIENCE_MS) throw new Error(`${what}: ${messageOf(cause)}`, { cause });
+    }
+    await sleep(50);
+    if (await becomesIdle(3000)) advance(1);
+  }
+}

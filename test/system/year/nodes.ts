@@ -1,0 +1,127 @@
+/**
+ * Two nodes that `lockholm init` has made, with PostgreSQL, a volume host, and a certificate of 90 days from
+ * the operator's CA. Another Lockholm has their buckets.
+ */
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { succeeded } from '../../support/any-service.ts';
+import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres.ts';
+import { eventually } from './clock.ts';
+import { Machine } from './machine.ts';
+import { bytesIn } from './resources.ts';
+import { addressOf, dataOf, Site, sealOf } from './site.ts';
+
+const NEW_KEY = '-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes';
+const nextSealOf = (node: Machine): string => join(dirname(sealOf(node)), 'next-seal');
+
+export class Nodes extends Site {
+  readonly servers = [new Machine('first'), new Machine('second')] as const;
+  readonly #volumes = new Machine('volumes');
+  readonly machines = [...this.servers, this.#volumes];
+  readonly volumeHost = addressOf(3);
+  override readonly ca = resolve('ca.pem');
+  readonly #buckets = new Machine('buckets');
+  /** The files that the settings name. Both nodes have them at the same path. */
+  readonly #keys = resolve('keys');
+  #database = '';
+
+  async setUp(): Promise<void> {
+    const key = (name: string) => join(this.#keys, name);
+    mkdirSync(this.#keys);
+    this.#openssl(`req -x509 ${NEW_KEY} -subj /CN=operator -days 3650 -keyout ../ca.key -out ../ca.pem`);
+    this.#issueCertificate();
+    this.#database = (await startPostgres({}, { folder: resolve('postgres') })).url;
+    writeFileSync(key('password'), POSTGRES_PASSWORD, { mode: 0o600 });
+    await this.#volumes.start(`volume host --data data --listen ${addressOf(3)}:4570`, / keeps volumes at /);
+    copyFileSync(this.#volumes.path('data', 'volume-host-key'), key('volumes'));
+    await this.#buckets.start(`serve --listen ${addressOf(4)}:4566 --console-listen off`, / serves http:/);
+    copyFileSync(this.#buckets.path('data', 'credentials'), key('buckets'));
+    const buckets = ['objects', 'backup'];
+    for (const name of buckets) await eventually('a bucket', () => this.#callStore('PUT', `/${name}`));
+
+    await this.init(
+      [
+        `--store ${this.#database.replace(`:${POSTGRES_PASSWORD}`, '')} --store-size 100GiB`,
+        `--store-password-file ${key('password')} --tls-cert ${key('tls.pem')} --tls-key ${key('tls.key')}`,
+        `--volume-host ${addressOf(3)}:4570 --volume-host-key ${key('volumes')}`,
+        ...buckets.map(
+          (name) =>
+            `--${name} s3://${name}/year --${name}-endpoint http://${addressOf(4)}:4566 ` +
+            `--${name}-credentials ${key('buckets')}`,
+        ),
+      ].join(' '),
+    );
+    const [first, second] = this.servers;
+    cpSync(dirname(sealOf(first)), dirname(sealOf(second)), { recursive: true });
+    const settings = readFileSync(first.path('server', 'lockholm.yaml'), 'utf8')
+      .replaceAll(first.folder, second.folder)
+      .replaceAll(`listen: ${addressOf(1)}`, `listen: ${addressOf(2)}`);
+    writeFileSync(second.path('server', 'lockholm.yaml'), settings);
+    await second.run('init --another-node --folder server');
+    await this.start(second);
+  }
+
+  override async renewCertificate(): Promise<void> {
+    this.#issueCertificate();
+    for (const node of this.servers) await node.run('admin reload');
+  }
+
+  /** Follows "Change the seal" in docs/operate/several-nodes.md. */
+  async rotateSeal(): Promise<void> {
+    const install = (): void => {
+      renameSync(nextSealOf(this.operator), join(this.recovery, 'seal'));
+      for (const node of this.servers) copyFileSync(join(this.recovery, 'seal'), sealOf(node));
+    };
+    await this.runApproved('seal rotate --yes');
+    install();
+    await this.stopAll();
+    await this.startAll();
+    await eventually('the nodes write the next seal', install);
+    // A node reads its seal when it starts.
+    for (const node of this.servers) {
+      await node.stop();
+      await this.start(node);
+    }
+  }
+
+  async replaceServer(): Promise<void> {
+    await this.operator.destroy();
+    await this.operator.run(`init --folder server --restore ${this.recovery}`);
+    await this.start(this.operator);
+  }
+
+  async measureDisks() {
+    const [database] = await sql(this.#database, 'SELECT pg_database_size(current_database()) AS size');
+    const folders = [...this.servers.map(dataOf), this.#volumes.path('data')];
+    const data = Number(database?.size) + bytesIn(...folders) + (await this.#bytesInBucket('objects'));
+    return { data, backup: await this.#bytesInBucket('backup') };
+  }
+
+  async #bytesInBucket(name: string, after = ''): Promise<number> {
+    const page = await this.#callStore('GET', `/${name}?marker=${encodeURIComponent(after)}`);
+    const objects = [...page.matchAll(/<Key>([^<]*)<\/Key>.*?<Size>(\d+)</g)];
+    const bytes = objects.reduce((sum, [, , size]) => sum + Number(size), 0);
+    const isLast = page.includes('<IsTruncated>false<');
+    return isLast ? bytes : bytes + (await this.#bytesInBucket(name, objects.at(-1)?.[1]));
+  }
+
+  async #callStore(method: string, path: string): Promise<string> {
+    const credentialsFile = join(this.#keys, 'buckets');
+    const call = s3Caller({ endpoint: `http://${addressOf(4)}:4566`, credentialsFile });
+    return succeeded(await call(method, path));
+  }
+
+  #issueCertificate(): void {
+    this.#openssl(
+      `req -x509 ${NEW_KEY} -subj /CN=nodes -days 90 -CA ../ca.pem -CAkey ../ca.key -keyout tls.key ` +
+        `-out tls.pem -addext subjectAltName=IP:${addressOf(1)},IP:${addressOf(2)} ` +
+        '-addext basicConstraints=CA:FALSE',
+    );
+  }
+
+  #openssl(line: string): void {
+    execFileSync('openssl', line.split(' '), { cwd: this.#keys, stdio: 'pipe' });
+  }
+}

@@ -1,0 +1,37 @@
+/** One server that `lockholm init` has made, with its own CA and a backup folder. */
+import { copyFileSync, readdirSync, renameSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { Machine } from './machine.ts';
+import { bytesIn } from './resources.ts';
+import { addressOf, dataOf, Site, sealOf } from './site.ts';
+
+export class OneServer extends Site {
+  readonly servers = [new Machine('server')] as const;
+  readonly machines = this.servers;
+  readonly volumeHost = addressOf(1);
+  readonly #backup = resolve('backup');
+
+  setUp(): Promise<void> {
+    return this.init(`--backup ${this.#backup}`);
+  }
+
+  async rotateSeal(): Promise<void> {
+    await this.runApproved('seal rotate --yes');
+    const seal = sealOf(this.operator);
+    copyFileSync(seal, join(this.recovery, 'seal'));
+    for (const name of readdirSync(dirname(seal)).filter((each) => each.includes('.generation-')))
+      renameSync(join(dirname(seal), name), join(this.recovery, name));
+  }
+
+  async replaceServer(): Promise<void> {
+    await this.operator.destroy();
+    await this.operator.run(`init --folder server --restore ${this.recovery}`);
+    await this.start(this.operator);
+    await this.runApproved('backup promote --up-to-date');
+    this.logBeganAt = Date.now();
+  }
+
+  async measureDisks() {
+    return { data: bytesIn(dataOf(this.operator)), backup: bytesIn(this.#backup) };
+  }
+}

@@ -1,0 +1,128 @@
+/** The operator's side of the year: what one server and several nodes have in common. */
+import assert from 'node:assert/strict';
+import { randomInt } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { DAY_MS } from '../../../src/base/clock.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import { person, runFile, signedBy } from '../../support/custodians.ts';
+import { eventually, HOUR_MS } from './clock.ts';
+import type { Machine } from './machine.ts';
+
+export const LOG_DAYS = 60;
+export const BACKUP_DAYS = 7;
+const CUSTODIANS = ['ana', 'ben', 'cho'];
+
+/** The machines have loopback addresses of their own, so that they can keep their usual ports. */
+const network = `127.98.${randomInt(256)}`;
+export const addressOf = (machine: number): string => `${network}.${machine}`;
+
+export const dataOf = (server: Machine): string => server.path('server', 'data');
+export const sealOf = (server: Machine): string => server.path('server', 'seal', 'seal');
+
+export abstract class Site {
+  /** The machines that run `lockholm serve`. The operator works on the first. */
+  abstract readonly servers: readonly [Machine, ...Machine[]];
+  /** All machines of the operator whose memory and open files are measured. */
+  abstract readonly machines: readonly Machine[];
+  /** The address at which clients reach volumes. */
+  abstract readonly volumeHost: string;
+  /** The file of the operator's own CA, which join files then lack. */
+  readonly ca?: string;
+  readonly recovery = resolve('safe');
+  /** Until this time, deletions may be postponed because the server was off. */
+  pausedUntil = 0;
+  /** When the server last came back from being off, and whether that still needs the operator. */
+  resumedAt = 0;
+  wasLongOff = false;
+  /** Each restore begins a new audit log. */
+  logBeganAt = Date.now();
+  reviewedAt = Date.now();
+
+  abstract setUp(): Promise<void>;
+  abstract rotateSeal(): Promise<void>;
+  /** Replaces a server's machine by the steps of docs/operate/lost-machines.md. */
+  abstract replaceServer(): Promise<void>;
+  /** Returns the bytes on disk, without and in the backup. */
+  abstract measureDisks(): Promise<{ readonly data: number; readonly backup: number }>;
+  /** The step of the alert about the operator's own certificate. A server that issues its own has none. */
+  renewCertificate?(): Promise<void>;
+
+  get operator(): Machine {
+    return this.servers[0];
+  }
+
+  get endpoints(): readonly string[] {
+    return this.servers.map((_, i) => `https://${addressOf(i + 1)}:4566`);
+  }
+
+  /** Whether the server has had a full day for a chore that was due at that time. */
+  isOverdue(due: number, now = Date.now()): boolean {
+    return now > Math.max(due, this.pausedUntil) + DAY_MS;
+  }
+
+  status(server = this.operator) {
+    return callOperator(dataOf(server), 'GetStatus', {});
+  }
+
+  async start(server: Machine): Promise<void> {
+    await server.start('serve --config server/lockholm.yaml', / serves https:/);
+    await eventually(`${server.name} starts`, () => this.status(server));
+  }
+
+  async startAll(): Promise<void> {
+    await Promise.all(this.servers.map((server) => this.start(server)));
+  }
+
+  async stopAll(): Promise<void> {
+    for (const server of this.servers) await server.stop();
+  }
+
+  sign(file: string, ...names: readonly string[]): void {
+    const path = resolve(this.operator.folder, file);
+    writeFileSync(path, JSON.stringify(signedBy(JSON.parse(readFileSync(path, 'utf8')), ...names)));
+  }
+
+  /** Ana requests a command, and Ben approves and runs it. */
+  async runApproved(line: string) {
+    const file = `request-${Date.now()}.json`;
+    await this.operator.run(`${line} --request ${file} --by ana --reason soak`);
+    this.sign(file, 'ana', 'ben');
+    return this.operator.run(`custodians run ${file}`);
+  }
+
+  async reviewActions(): Promise<void> {
+    this.reviewedAt = Date.now();
+    const { stdout } = await this.operator.run('custodians review --json');
+    const finding = { verdict: 'justified', note: 'soak' } as const;
+    for (const { statement } of JSON.parse(stdout))
+      await runFile(dataOf(this.operator), signedBy({ statement, finding, signatures: [] }, 'cho'));
+  }
+
+  /** Follows docs/operate/production.md. */
+  protected async init(flags: string): Promise<void> {
+    const { operator } = this;
+    for (const name of CUSTODIANS) writeFileSync(operator.path(`${name}.pub`), person(name).sshKey);
+    await operator.run(
+      `init --folder server --public-url ${this.endpoints[0]} --listen ${addressOf(1)}:4566 ${flags} ` +
+        `--admin-listen ${addressOf(1)}:9566 --console-listen off --recovery-folder ${this.recovery} ` +
+        '--law DE --provider nobody --hsm-allow-list 127.0.0.0/8 --custodians ana.pub,ben.pub,cho.pub ' +
+        `--legal-orders yes --notice-delay-days 90 --journal-retention-days ${LOG_DAYS}`,
+    );
+    await this.start(operator);
+    this.sign('server/custodians.json', ...CUSTODIANS);
+    await operator.run('custodians run server/custodians.json');
+  }
+
+  /** Waits until the jobs are done, and the backup has all that happened before the last skip of the clock. */
+  async awaitBackup(): Promise<void> {
+    const since = Date.now() - HOUR_MS / 2;
+    await eventually('the backup catches up', async () => {
+      const { Backup, Jobs } = await this.status();
+      const times = [Backup.NewestPoint ?? '', Backup.VolumesAsOf ?? Backup.NewestPoint ?? ''];
+      const isCurrent = times.every((time) => Date.parse(time) >= since);
+      assert.ok(isCurrent && Backup.IncompletePoints === 0, JSON.stringify(Backup));
+      assert.equal(Jobs.Running, 0, 'jobs are still running');
+    });
+  }
+}
