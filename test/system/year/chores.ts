@@ -3,17 +3,16 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
-import { BACKUP_DAYS, dataOf, LOG_DAYS, type Site } from './site.ts';
+import { periods } from './options.ts';
+import { dataOf, type Site } from './site.ts';
 import type { Tenant } from './tenant.ts';
-
-const DOMAIN_KEY_DAYS = 30;
 
 /** Checks the ages of the domain key, the certificate and the backups. */
 export async function checkAges(site: Site): Promise<void> {
   const { Domain, Certificates } = await site.status();
   for (const { Created } of (Domain ?? assert.fail()).Keys)
     assert.ok(
-      !site.isOverdue(Date.parse(Created) + DOMAIN_KEY_DAYS * DAY_MS),
+      !site.isOverdue(Date.parse(Created) + periods.domainKey * DAY_MS),
       `a domain key is of ${Created}`,
     );
   for (const { Use, Expires } of Certificates)
@@ -26,9 +25,9 @@ export async function checkAges(site: Site): Promise<void> {
   // A repository's record begins at the oldest time that it can restore.
   const kept = Backups.filter(({ Status }) => Status !== 'Deleted');
   const oldest = Math.min(...kept.map(({ Created }) => Date.parse(Created)));
-  const due = Math.max(oldest, site.resumedAt) + (BACKUP_DAYS + 1) * DAY_MS;
+  const due = Math.max(oldest, site.resumedAt) + (periods.backup + 1) * DAY_MS;
   assert.ok(!site.isOverdue(due), `a backup has not expired: ${JSON.stringify(kept)}`);
-  const promised = Math.max(site.logBeganAt + DAY_MS, Date.now() - BACKUP_DAYS * DAY_MS);
+  const promised = Math.max(site.logBeganAt + DAY_MS, Date.now() - periods.backup * DAY_MS);
   assert.ok(oldest <= promised, `a backup has expired early: ${JSON.stringify(kept)}`);
 }
 
@@ -40,16 +39,17 @@ export async function checkRetention(tenant: Tenant): Promise<void> {
     return (await tenant.json('cloudtrail:LookupEvents', input)).Events.length;
   };
   // A segment has a day of entries, and is removed whole.
-  if (site.isOverdue(0)) assert.equal(await countBefore(LOG_DAYS + 3), 0, 'the audit log does not expire');
-  if (Date.now() - site.logBeganAt > LOG_DAYS * DAY_MS)
-    assert.equal(await countBefore(LOG_DAYS - 15), 1, 'the audit log has expired early');
+  if (site.isOverdue(0)) assert.equal(await countBefore(periods.log + 3), 0, 'the audit log does not expire');
+  // The server may have been off for nine days.
+  if (Date.now() - site.logBeganAt > periods.log * DAY_MS)
+    assert.equal(await countBefore(periods.log - 11), 1, 'the audit log has expired early');
 }
 
-export async function runMonthlyChecks({ operator }: Site): Promise<void> {
+export async function runOperatorChecks({ operator }: Site): Promise<void> {
   for (const line of ['audit verify', 'admin rows check', 'admin storage check']) await operator.run(line);
 }
 
-export async function runQuarterlyChecks(site: Site, tenant: Tenant): Promise<void> {
+export async function runDrills(site: Site, tenant: Tenant): Promise<void> {
   await site.operator.run(`backup drill --seal ${join(site.recovery, 'seal')}`);
   await site.operator.run('custody report');
   await tenant.run('custody report');

@@ -1,5 +1,5 @@
 /**
- * A tenant's two buckets. In `papers`, a few names are overwritten again and again, and a lifecycle rule
+ * A tenant's two buckets. In `papers`, a few names are overwritten all year, and a lifecycle rule
  * expires their older versions. In `records`, each object is locked for a time, and is under a key in the
  * tenant's HSMs. So the live data stays level after the first weeks.
  */

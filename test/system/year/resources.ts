@@ -1,4 +1,4 @@
-/** Samples of what the operator's processes and folders use, and the check that this follows the live data. */
+/** Samples of what processes and folders use, and the check that this follows the live data. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';

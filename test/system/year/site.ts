@@ -8,9 +8,8 @@ import { callOperator } from '../../../src/cli/operator-client.ts';
 import { person, runFile, signedBy } from '../../support/custodians.ts';
 import { eventually, HOUR_MS } from './clock.ts';
 import type { Machine } from './machine.ts';
+import { periods } from './options.ts';
 
-export const LOG_DAYS = 60;
-export const BACKUP_DAYS = 7;
 const CUSTODIANS = ['ana', 'ben', 'cho'];
 
 /** The machines have loopback addresses of their own, so that they can keep their usual ports. */
@@ -107,14 +106,15 @@ export abstract class Site {
       `init --folder server --public-url ${this.endpoints[0]} --listen ${addressOf(1)}:4566 ${flags} ` +
         `--admin-listen ${addressOf(1)}:9566 --console-listen off --recovery-folder ${this.recovery} ` +
         '--law DE --provider nobody --hsm-allow-list 127.0.0.0/8 --custodians ana.pub,ben.pub,cho.pub ' +
-        `--legal-orders yes --notice-delay-days 90 --journal-retention-days ${LOG_DAYS}`,
+        `--legal-orders yes --notice-delay-days 90 --journal-retention-days ${periods.log} ` +
+ `--backup-days ${periods.backup} --domain-key-rotation-days ${periods.domainKey}`,
     );
     await this.start(operator);
     this.sign('server/custodians.json', ...CUSTODIANS);
     await operator.run('custodians run server/custodians.json');
   }
 
-  /** Waits until the jobs are done, and the backup has all that happened before the last skip of the clock. */
+  /** Waits until the jobs are done, and the backup has all that came before the last skip. */
   async awaitBackup(): Promise<void> {
     const since = Date.now() - HOUR_MS / 2;
     await eventually('the backup catches up', async () => {

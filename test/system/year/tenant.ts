@@ -116,7 +116,7 @@ export class Tenant {
     return this.#retry(`${method} ${path}`, () => this.#callers.s3(method, path, this.#signed(options)));
   }
 
-  /** Runs the regular check of docs/use/verify.md, which must tell of each legal order in time. */
+  /** Runs the regular check of docs/use/verify.md, which must report each legal order in time. */
   async checkLog(): Promise<void> {
     const began = Date.now();
     const isNewLog = this.#checkedLog !== this.site.logBeganAt;

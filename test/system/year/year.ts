@@ -11,34 +11,22 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { seeded } from '../../support/random.ts';
 import { descendantsOf, kill } from '../chaos/processes.ts';
 import { root } from '../clients/environment.ts';
 import { attendToAlerts, fired } from './alerts.ts';
-import { checkAges, checkRetention, runMonthlyChecks, runQuarterlyChecks } from './chores.ts';
+import { checkAges, checkRetention, runOperatorChecks, runDrills } from './chores.ts';
 import { HOUR_MS, realTime, skip } from './clock.ts';
 import { type Customer, startCustomer } from './customer.ts';
 import { disasters } from './disasters.ts';
 import { Nodes } from './nodes.ts';
 import { OneServer } from './one-server.ts';
+import { options, periods } from './options.ts';
 import { drawSamples } from './plot.ts';
 import { bytesIn, checkGrowth, memoryOf, openFilesOf, type Sample } from './resources.ts';
 import { Tenant } from './tenant.ts';
 
-const { values: options } = parseArgs({
-  options: {
-    seed: { type: 'string', default: '1' },
-    days: { type: 'string', default: '400' },
-    nodes: { type: 'boolean', default: false },
-    /** The average number of days between two disasters. */
-    'disaster-days': { type: 'string', default: '20' },
-    tenants: { type: 'string', default: '3' },
-    /** Reports each failure and continues, to find several in one run. */
-    'keep-going': { type: 'boolean', default: false },
-  },
-});
 const lastDay = Number(options.days);
 const random = seeded(`year ${options.seed}`);
 const site = options.nodes ? new Nodes() : new OneServer();
@@ -148,10 +136,10 @@ async function liveOneDay(count: number): Promise<void> {
   );
   await checkHoldings(false);
   const { tenant } = random.pick(customers);
-  if (count % 10 === 0) await step('the audit log expires', () => checkRetention(tenant));
-  if (count % 14 === 0) await checkLogs();
-  if (count % 30 === 0) await step('the operator’s checks pass', () => runMonthlyChecks(site));
-  if (count % 90 === 0) await step('the drills pass', () => runQuarterlyChecks(site, tenant));
+  if (count % periods.tenantCheck === 0) await step('the audit log expires', () => checkRetention(tenant));
+  if (count % periods.tenantCheck === 0) await checkLogs();
+  if (count % periods.operatorCheck === 0) await step('the operator’s checks pass', () => runOperatorChecks(site));
+  if (count % periods.drill === 0) await step('the drills pass', () => runDrills(site, tenant));
 }
 
 async function liveOneYear(): Promise<void> {
@@ -172,9 +160,9 @@ async function liveOneYear(): Promise<void> {
   }
   await checkHoldings(true);
   await checkLogs();
-  await step('the operator’s checks pass', () => runMonthlyChecks(site));
+  await step('the operator’s checks pass', () => runOperatorChecks(site));
   for (const { tenant } of customers.slice(0, 1))
-    await step('the drills pass', () => runQuarterlyChecks(site, tenant));
+    await step('the drills pass', () => runDrills(site, tenant));
 }
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => exit(failures > 0 ? 1 : 2));
