@@ -107,7 +107,7 @@ export abstract class Site {
         `--admin-listen ${addressOf(1)}:9566 --console-listen off --recovery-folder ${this.recovery} ` +
         '--law DE --provider nobody --hsm-allow-list 127.0.0.0/8 --custodians ana.pub,ben.pub,cho.pub ' +
         `--legal-orders yes --notice-delay-days 90 --journal-retention-days ${periods.log} ` +
- `--backup-days ${periods.backup} --domain-key-rotation-days ${periods.domainKey}`,
+        `--backup-days ${periods.backup} --domain-key-rotation-days ${periods.domainKey}`,
     );
     await this.start(operator);
     this.sign('server/custodians.json', ...CUSTODIANS);

@@ -16,7 +16,7 @@ import { seeded } from '../../support/random.ts';
 import { descendantsOf, kill } from '../chaos/processes.ts';
 import { root } from '../clients/environment.ts';
 import { attendToAlerts, fired } from './alerts.ts';
-import { checkAges, checkRetention, runOperatorChecks, runDrills } from './chores.ts';
+import { checkAges, checkRetention, runDrills, runOperatorChecks } from './chores.ts';
 import { HOUR_MS, realTime, skip } from './clock.ts';
 import { type Customer, startCustomer } from './customer.ts';
 import { disasters } from './disasters.ts';
@@ -138,7 +138,8 @@ async function liveOneDay(count: number): Promise<void> {
   const { tenant } = random.pick(customers);
   if (count % periods.tenantCheck === 0) await step('the audit log expires', () => checkRetention(tenant));
   if (count % periods.tenantCheck === 0) await checkLogs();
-  if (count % periods.operatorCheck === 0) await step('the operator’s checks pass', () => runOperatorChecks(site));
+  if (count % periods.operatorCheck === 0)
+    await step('the operator’s checks pass', () => runOperatorChecks(site));
   if (count % periods.drill === 0) await step('the drills pass', () => runDrills(site, tenant));
 }
 
