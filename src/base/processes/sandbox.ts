@@ -56,8 +56,12 @@ function sandboxFlags(folders: readonly string[], packages: readonly string[] = 
 const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
 
 /** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */
-export const engineFlags = (): readonly string[] =>
-  sandboxFlags(['base', 'keys/algorithms', 'keys/engine', 'keys/seal/file'], ENGINE_PACKAGES);
+export const engineFlags = (): readonly string[] => [
+  // Freed memory may have held keys. If a hostile request leaves part of a reply unwritten, that part must
+  // not reveal them.
+  '--zero-fill-buffers',
+  ...sandboxFlags(['base', 'keys/algorithms', 'keys/engine', 'keys/seal/file'], ENGINE_PACKAGES),
+];
 
 /** Returns Node's flags that let an HSM read only its own source and its libraries for curves and ASN.1. */
 export const hsmFlags = (): readonly string[] =>

@@ -61,6 +61,7 @@ test('an S3 root and other kinds of key are not interchangeable', async () => {
     accessKeyBinding,
     { ...facts, region: 'us-east-1' },
     { ...facts, keyId: 'root' },
+    { ...facts, keyId: `mrk-${'a'.repeat(32)}` },
     { ...facts, account: 'x' },
     { ...facts, usage: 'ENCRYPT_DECRYPT' },
     { ...facts, materialId: 'a'.repeat(64) },

@@ -17,10 +17,10 @@ test('a running engine cannot open a file, socket, process, worker or database',
 
 test('the flags allow nothing but reading the source of an engine', () => {
   const flags = engineFlags();
-  assert.deepEqual(flags.slice(0, 2), ['--permission', '--no-experimental-sqlite']);
+  assert.deepEqual(flags.slice(0, 3), ['--zero-fill-buffers', '--permission', '--no-experimental-sqlite']);
   const source = join(import.meta.dirname, '../../..');
   assert.deepEqual(
-    flags.slice(2),
+    flags.slice(3),
     [
       join(source, 'src/base'),
       join(source, 'src/keys/algorithms'),

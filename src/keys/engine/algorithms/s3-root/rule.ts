@@ -14,6 +14,8 @@ export function requireS3Root(binding: Binding): void {
     parseAccountId(account) !== undefined &&
     region === '*' &&
     parseKeyId(keyId) !== undefined &&
+    // The header of a data key has the id as 16 bytes, so it must be a UUID.
+    !keyId.startsWith('mrk-') &&
     materialId + keySpec + usage + origin === '';
   if (!allowed) throw new EngineError('refused', 'the binding does not describe an S3 root');
 }
