@@ -5,7 +5,7 @@
  * The settings change last. Otherwise an interruption would leave a seal that no setting names, and so no
  * check finds. A repetition finds no seal, and only changes the settings.
  */
-import { accessSync, constants, existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -68,9 +68,12 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
     await requireSameSeal(before, settings, givenShares(self));
     if (!yes) throw refusal(`The key host has this seal. To erase ${before.seal}, add --yes.`);
     await adoptKey(site);
+    const outcome = existsSync(before.seal)
+      ? 'is erased'
+      : 'was not there (if its disk is not mounted, erase it later)';
     await eraseSeal(before.seal);
     await writeSettings(site, keyHost);
-    print(`${before.seal} is erased, and ${config} names the key host.\n${nextSteps(host)}`);
+    print(`${before.seal} ${outcome}, and ${config} names the key host.\n${nextSteps(host)}`);
   });
 }
 
@@ -91,11 +94,15 @@ async function requireSameSeal(before: Settings, after: Settings, findShares: Fi
   if (!isDeepStrictEqual(identityOf(theirs), identityOf(ours)))
     throw refusal(`${theirs.Path} is not a current copy of ${ours.Path}. Set up the key host with one.`);
   const { host } = assertDefined(after.keyHost ?? undefined, 'key host');
-  if (theirs.Path === `${host}:${ours.Path}` && (await isThisMachine(host)))
+  if (isSameFile(theirs.Path.slice(host.length + 1), ours.Path) && (await isThisMachine(host)))
     throw refusal(`The key host runs on this machine, and uses ${ours.Path} itself.`);
   const others = otherSeals(ours).map(({ Path }) => Path);
   if (others.length > 0) throw refusal(`First move these seals off this machine: ${others.join(', ')}.`);
 }
+
+/** A symbolic link to a folder gives one file two paths. */
+const isSameFile = (path: string, existing: string): boolean =>
+  existsSync(path) && realpathSync(path) === realpathSync(existing);
 
 /** The backup key is derived from the root key, so only an open copy of the same seal has it. */
 const identityOf = ({ BackupKey, Slots }: SealReply) => [BackupKey?.key, Slots.map(({ Id }) => Id)];
