@@ -9,7 +9,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../base/errors.ts';
@@ -98,8 +98,8 @@ export class ServerSeal {
   }
 
   /** Sets `nextPath` of the constructor, for a key host, which learns only later that it serves nodes. */
-  writeChangesTo(nextPath: string): void {
-    if (this.#nextPath === undefined) this.#prepared = undefined;
+  writeChangesTo(nextPath: string | undefined): void {
+    if (this.#nextPath !== nextPath) this.#prepared = undefined;
     this.#nextPath = nextPath;
   }
 
@@ -304,6 +304,8 @@ export class ServerSeal {
     }
     this.#requireUnchanged();
     this.#prepared = undefined;
+    // Installing a seal that was derived from the present one would undo this change.
+    if (this.#next !== undefined) rmSync(this.#next.Path, { force: true });
     replaceSealFile(this.#path, encodeDocument(seal));
     this.#loaded = loadSeal(this.#path);
     this.#adopt(keys);

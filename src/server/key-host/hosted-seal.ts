@@ -51,6 +51,15 @@ export class HostedSeal {
     this.#seal.writeChangesTo(nextSealPath(this.#path));
   }
 
+  /**
+   * Forgets that clients have claimed to be nodes. Otherwise an intruder could divert the operator's changes
+   * to `next-seal` even after its cut-off. Real nodes say hello again.
+   */
+  forgetClients(): void {
+    this.#servesNodes = false;
+    this.#seal.writeChangesTo(undefined);
+  }
+
   recordUse({ server }: Client): void {
     if (listUsers(this.#path).length < MAX_USERS) recordSealUser(this.#path, server);
   }
@@ -72,11 +81,13 @@ export class HostedSeal {
       throw refused(
         `${connected.server} is connected to the key host too, perhaps for a drill. Rotate when it has stopped.`,
       );
-    const other = listUsers(this.#path).find((user) => user !== client.server);
+    const [other, ...more] = listUsers(this.#path).filter((user) => user !== client.server);
+    // An intruder can have added any names.
+    const rest = more.length > 0 ? ` The same goes for every other line but ${client.server}.` : '';
     if (other !== undefined)
       throw refused(
         `${other} has used the same seal, and could not start after a rotation. If that server is gone, remove its ` +
-          `line from ${usersNotePath(this.#path)} on the key host.`,
+          `line from ${usersNotePath(this.#path)} on the key host.${rest}`,
       );
   }
 }

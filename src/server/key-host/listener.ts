@@ -59,6 +59,7 @@ export class KeyHostListener {
     this.#isListed = addressMatcher(admission.networks);
     for (const session of this.sessions) session.close('the pre-shared key or key-host-allow has changed');
     this.#listener.disconnectAll();
+    this.#seal.forgetClients();
   }
 
   close(): void {

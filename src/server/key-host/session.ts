@@ -1,9 +1,10 @@
 /** The key host's end of one control connection. The engines that it starts end with it. */
 
 import type { Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { assertDefined } from '../../base/ids.ts';
 import { FrameError } from '../../base/wire/codec.ts';
-import { type Handlers, Link, type Routes, routesOf } from '../../base/wire/link.ts';
+import { type Handlers, Link, type Route, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
 import { lanes } from '../../keys/engine/protocol/ipc.ts';
 import { SealError } from '../../keys/seal/file/error.ts';
@@ -37,15 +38,21 @@ export class Session {
   readonly #engines = new Map<number, { readonly hosted: HostedEngines; readonly reserved: Disposable }>();
   #client: Client | undefined;
   #prepared: SealChange | undefined;
+  /** Resolves in the turn of the event loop that the last request has been given. */
+  #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(socket: Socket, parts: SessionParts) {
     this.#parts = parts;
     const silence = setTimeout(() => this.#link.close(new Error('it is silent')), SILENT_MS).unref();
+    let isFirst = true;
     this.#link = new Link(socket, {}, keyHostErrors, {
-      routes: explainSealErrors(routesOf(keyHostMessages, this.#handlers())),
+      routes: routesOf(keyHostMessages, this.#handlers()).map(
+        (route) => route && { ...route, handle: (request) => this.#serve(route, request) },
+      ),
       admit: (code) => {
-        if ((code === keyHostMessages.hello.code) !== (this.#client === undefined))
-          throw new FrameError('hello must come first, and only once');
+        const isInOrder = code === keyHostMessages.hello.code ? isFirst : this.#client !== undefined;
+        if (!isInOrder) throw new FrameError('hello must come first, and only once');
+        isFirst = false;
         if (this.#client !== undefined) silence.refresh();
       },
       maxFrame: () => (this.#client === undefined ? MAX_HELLO : MAX_FRAME),
@@ -75,6 +82,26 @@ export class Session {
 
   close(reason: string): void {
     this.#link.close(new Error(reason));
+  }
+
+  /**
+   * Most handlers read files synchronously. If they ran as fast as a hostile server can send, the operator's
+   * cut-off would wait for minutes. So a session starts one request in each turn of the event loop, in order.
+   * Only `hello` runs at once, because it decides whether the next frame is admitted.
+   */
+  async #serve(route: Route, request: unknown): Promise<unknown> {
+    if (this.#client !== undefined) {
+      this.#lastTurn = this.#lastTurn.then(() => (this.#link.closed ? undefined : nextTurn()));
+      await this.#lastTurn;
+      if (this.#link.closed) throw refused('The connection has ended.');
+    }
+    try {
+      return await route.handle(request);
+    } catch (error) {
+      if (error instanceof FrameError) this.close(error.message);
+      // These messages are meant for the operator. Any other might quote a secret, and stays here.
+      throw error instanceof SealError || error instanceof FrameError ? refused(error.message) : error;
+    }
   }
 
   #handlers(): Handlers<KeyHostMessages> {
@@ -188,25 +215,4 @@ function readChange(json: string): SealChange {
   } catch {
     throw new FrameError('a change is not JSON');
   }
-}
-
-/** The message of a SealError is advice for the operator. Any other might quote a secret, and stays here. */
-function explainSealErrors(routes: Routes): Routes {
-  const rethrow = (error: unknown): never => {
-    throw error instanceof SealError ? refused(error.message) : error;
-  };
-  return routes.map(
-    (route) =>
-      route && {
-        ...route,
-        handle(request) {
-          try {
-            const reply = route.handle(request);
-            return reply instanceof Promise ? reply.catch(rethrow) : reply;
-          } catch (error) {
-            return rethrow(error);
-          }
-        },
-      },
-  );
 }

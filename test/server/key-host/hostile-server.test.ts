@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { Writer } from '../../../src/base/wire/codec.ts';
 import { writeFrame } from '../../../src/base/wire/frames.ts';
@@ -129,6 +130,7 @@ test('only listed addresses connect, and a change of the list or the key ends al
 test('a malformed, oversized or misplaced frame ends its connection, and no other', async () => {
   using host = await startHost();
   const bystander = await host.connect();
+  writeFileSync(usersNotePath(host.path), 'other:/data\n');
   const { hello, backupKey, prepare, hostSecret, pair } = keyHostMessages;
   const texts = (code: number, text: string, ...rest: readonly number[]) =>
     frame(code, (writer) => {
@@ -141,6 +143,7 @@ test('a malformed, oversized or misplaced frame ends its connection, and no othe
     'a name with a line break': [texts(hello.code, 'host:/data\nother:/data', 1)],
     'an unknown role': [texts(hello.code, 'host:/data', 4)],
     'a second hello': [HELLO, HELLO],
+    'a hello after a refused one': [texts(hello.code, 'host:/data', 0), HELLO],
     'a long frame': [HELLO, hex('00080001')],
     'an unknown message': [HELLO, frame(99)],
     'a change that is not JSON': [HELLO, texts(prepare.code, '{')],
@@ -195,6 +198,32 @@ test('engines and checks of the slots are limited', async () => {
   await start(MAX_ENGINE_PAIRS);
   const checks = Array.from({ length: 50 }, () => link.call('check', {}));
   await assert.rejects(Promise.all(checks), /too often/);
+});
+
+test('a flood of requests does not delay the cut-off, and none is carried out after it', async () => {
+  using host = await startHost();
+  const { hosted, listener } = host.running();
+  let served = 0;
+  hosted.recordUse = () => {
+    served += 1;
+    setImmediate(() => listener.admit({ key: undefined, networks: [] }));
+  };
+  const socket = await openRaw(host);
+  socket.write(Buffer.concat([HELLO, ...Array(1000).fill(frame(keyHostMessages.recordUse.code))]));
+  await closed(socket);
+  for (let i = 0; i < 5; i++) await nextTurn();
+  assert.equal(served, 1);
+});
+
+test('an intruder that has posed as a node does not divert the rotation after its cut-off', async () => {
+  using host = await startHost();
+  const intruder = await host.connect({ role: () => 'node' });
+  await rotate(host, intruder);
+  const key = randomBytes(32);
+  host.running().listener.admit({ key, networks: LOOPBACK });
+  const { Generation, Next } = await rotate(host, await host.connect({ readKey: async () => key }));
+  assert.deepEqual([Generation, Next], [2, undefined]);
+  assert.ok(!existsSync(nextSealPath(host.path)));
 });
 
 test('engines that cannot start are an obstacle with its cause', async () => {
