@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
+import { CreateBucketCommand, GetObjectCommand, NoSuchKey, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
 import {
   type AwsCredentials,
   credentialsIn,
@@ -151,7 +151,12 @@ export async function searchBucket(
   let objects = 0;
   for await (const page of paginateListObjectsV2({ client: s3 }, { Bucket, Prefix })) {
     for (const { Key } of page.Contents ?? []) {
-      const { Body, Metadata, ContentType } = await s3.send(new GetObjectCommand({ Bucket, Key }));
+      const object = await s3.send(new GetObjectCommand({ Bucket, Key })).catch((error: unknown) => {
+        // A running server may delete an object after it was listed.
+        if (!(error instanceof NoSuchKey)) throw error;
+      });
+      if (object === undefined) continue;
+      const { Body, Metadata, ContentType } = object;
       const head = Buffer.from(JSON.stringify([Key, Metadata, ContentType]));
       const seen = Buffer.concat([head, (await Body?.transformToByteArray()) ?? Buffer.alloc(0)]);
       objects++;

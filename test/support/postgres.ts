@@ -31,6 +31,11 @@ export interface TestPostgres {
   stop(mode?: 'fast' | 'immediate'): Promise<void>;
   /** Starts the stopped server on the same port, with further settings. */
   start(settings?: Readonly<Record<string, string>>): Promise<void>;
+  /**
+   * Makes a standby a primary. `SELECT pg_promote()` would not do: its snapshot can block the replay that it
+   * waits for.
+   */
+  promote(): Promise<void>;
   /** Stops the server and removes its data. */
   destroy(): Promise<void>;
 }
@@ -127,6 +132,9 @@ export async function startPostgres(
         stdio: ['ignore', 'ignore', 'pipe'],
       });
       return waitForDatabase(urlOf('postgres'), child);
+    },
+    async promote() {
+      await promisify(execFile)(join(programs, 'pg_ctl'), ['promote', '-D', data, '--wait'], options);
     },
     async destroy() {
       await postgres.stop('immediate');

@@ -33,6 +33,8 @@ interface EngineProcess {
   ready: boolean;
   wasReady: boolean;
   holdsRoot: boolean;
+  /** It was started without the seal, so it gets the root key from its peer. */
+  needsPeer: boolean;
   /** A pair with the front is being made. */
   pairing: boolean;
 }
@@ -101,7 +103,7 @@ export class Engines implements RunningEngines {
     };
     const child = new Child(plan, this.#options.backoff ?? defaultBackoff, this.#options.log);
     const liveness = this.#liveness(plan.name, lane, child);
-    return { child, liveness, starts: 0, ready: false, wasReady: false, holdsRoot: false, pairing: false };
+    return { child, liveness, starts: 0, ready: false, wasReady: false, holdsRoot: false, needsPeer: false, pairing: false };
   }
 
   #liveness(name: string, lane: Lane, child: Child): Liveness {
@@ -120,10 +122,9 @@ export class Engines implements RunningEngines {
   }
 
   #spawnProcess(lane: Lane): ChildProcess {
-    const needsSeal = lane === 'slow' && !this.#engines.fast.holdsRoot;
-    return needsSeal || this.#options.isRotating
-      ? startEngine(lane, this.#options.openSeal())
-      : startEngine(lane);
+    const needsSeal = this.#options.isRotating || (lane === 'slow' && !this.#engines.fast.holdsRoot);
+    this.#engines[lane].needsPeer = !needsSeal;
+    return needsSeal ? startEngine(lane, this.#options.openSeal()) : startEngine(lane);
   }
 
   #receive(lane: Lane, message: FromEngine): void {
@@ -157,7 +158,7 @@ export class Engines implements RunningEngines {
    */
   #freeStrandedSlowLane(): void {
     const { slow } = this.#engines;
-    if (!slow.holdsRoot) slow.child.kill();
+    if (slow.needsPeer && !slow.holdsRoot) slow.child.kill();
   }
 
   async #pairEngines(): Promise<void> {

@@ -12,7 +12,7 @@ import { Client } from '../../../tools/cluster/client.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { createRootKey, STORE_SIZE } from '../../support/nodes.ts';
-import { sql, startPostgres, type TestPostgres, unprivileged } from '../../support/postgres.ts';
+import { startPostgres, type TestPostgres, unprivileged } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
 import { Link } from './link.ts';
@@ -124,7 +124,7 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
     async failOver(standby: TestPostgres): Promise<void> {
       await primary.destroy();
       primary = standby;
-      await sql(standby.url, 'SELECT pg_promote()');
+      await standby.promote();
     },
     async leader(among: readonly SiteNode[] = nodes): Promise<SiteNode> {
       const found = await until('a node leads', () => findLeader(among.map((node) => node.data)));

@@ -53,7 +53,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
     new KMS({ endpoint, credentials: { ...cluster.credentials }, region: 'us-east-1', maxAttempts: 1 });
   const promote = async (standby: TestPostgres) => {
     await standby.start();
-    await sql(standby.url, 'SELECT pg_promote()');
+    await standby.promote();
   };
   return {
     folder,

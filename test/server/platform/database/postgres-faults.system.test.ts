@@ -198,7 +198,7 @@ test('a standby is not read until it is promoted', async (t) => {
   ];
   await Promise.all(calls.map((call) => assert.rejects(call, isCode('unavailable'))));
   opensGate(store);
-  await sql(url, 'SELECT pg_promote()');
+  await postgres.promote();
   assert.deepEqual(await store.commit({ put: [row('b')] }), { position: '2' });
 });
 
