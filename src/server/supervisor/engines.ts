@@ -103,7 +103,16 @@ export class Engines implements RunningEngines {
     };
     const child = new Child(plan, this.#options.backoff ?? defaultBackoff, this.#options.log);
     const liveness = this.#liveness(plan.name, lane, child);
-    return { child, liveness, starts: 0, ready: false, wasReady: false, holdsRoot: false, needsPeer: false, pairing: false };
+    return {
+      child,
+      liveness,
+      starts: 0,
+      ready: false,
+      wasReady: false,
+      holdsRoot: false,
+      needsPeer: false,
+      pairing: false,
+    };
   }
 
   #liveness(name: string, lane: Lane, child: Child): Liveness {
