@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type CommandUnknownOpts as Command, Help, type Option } from 'commander';
+import { type Argument, type CommandUnknownOpts as Command, Help, type Option } from 'commander';
 import { assertDefined } from '../../src/base/ids.ts';
 import { settingRows } from '../../src/server/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
@@ -25,17 +25,24 @@ const paragraphs = (parts: readonly string[]): string => parts.filter((part) => 
 const sentence = (text: string): string =>
   toMarkdown(text.replace(/^./, (first) => first.toUpperCase()).replace(/[^.?]$/, '$&.'));
 
-function optionRow(option: Option): readonly string[] {
+/** Returns the item of a list that describes an option. */
+function optionItem(option: Option): string {
   const text = help.optionDescription(option).replace(/ \(default: (?:\[\]|false)\)/, '');
-  return [`\`${option.flags}\``, toMarkdown(text.replaceAll(') (', '; '))];
+  const required = option.mandatory && option.defaultValue === undefined ? ' (required)' : '';
+  return `- \`${option.flags}\`${required}: ${toMarkdown(text.replaceAll(') (', '; '))}`;
 }
-const isSame = (one: Option, other: Option): boolean => optionRow(one).join() === optionRow(other).join();
+
+function argumentItem(argument: Argument): string {
+  const name = `${argument.name()}${argument.variadic ? '...' : ''}`;
+  const meaning = toMarkdown(help.argumentDescription(argument));
+  return `- \`${argument.required ? `<${name}>` : `[${name}]`}\`${meaning === '' ? '' : `: ${meaning}`}`;
+}
 
 /** Returns a set of options that many commands have, as the command `example` defines them. */
 function optionSet(title: string, example: string, names: readonly string[]) {
   const command = leavesOf(program).find((each) => nameOf(each) === `lockholm ${example}`);
   const find = (name: string) => command?.options.find((option) => option.name() === name);
-  return { title, options: names.map((name) => assertDefined(find(name), `${example} --${name}`)) };
+  return { title, items: names.map((name) => optionItem(assertDefined(find(name), `${example} --${name}`))) };
 }
 
 const commonSets = [
@@ -64,40 +71,45 @@ function notesOf(command: Command): string {
   return toMarkdown(written.join('').trim());
 }
 
-function describeCommand(command: Command): string {
-  const isServe = nameOf(command) === 'lockholm serve';
-  const isSetting = (option: Option) => isServe && settingRows.some(({ key }) => key === option.name());
-  const listed = command.options.filter((option) => !option.hidden && !isSetting(option));
-  const sets = commonSets.filter(({ options }) =>
-    options.every((common) => listed.some((option) => isSame(option, common))),
-  );
-  const own = listed.filter(
-    (option) => !sets.some(({ options }) => options.some((common) => isSame(option, common))),
-  );
-  const required = listed.filter((option) => option.mandatory && option.defaultValue === undefined);
-  const argumentRows = command.registeredArguments
-    .map((argument) => [`\`${argument.name()}\``, toMarkdown(help.argumentDescription(argument))])
-    .filter(([, meaning]) => meaning !== '');
-  const usage = [
-    nameOf(command),
-    command.usage().replace('[options]', '').trim(),
-    ...required.map(({ flags }) => flags),
-  ].filter((part) => part !== '');
-  // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it
-  // does.
-  const isMechanism = /^lockholm hsm \w+ (?:wrap|unwrap|sign|verify) /.test(nameOf(command));
-  const links = sets.map(({ title }) => link(title, `${title} options`));
+const isServe = (command: Command): boolean => nameOf(command) === 'lockholm serve';
+
+/**
+ * Returns what a command accepts: a link for each common set of options, and an item for each other option.
+ * A group accepts what all of its commands do.
+ */
+function acceptedBy(command: Command): readonly string[] {
+  if (command.commands.length > 0) {
+    return command.commands.map(acceptedBy).reduce((all, one) => all.filter((each) => one.includes(each)));
+  }
+  const isSetting = (option: Option) =>
+    isServe(command) && settingRows.some(({ key }) => key === option.name());
+  const listed = command.options.filter((option) => !option.hidden && !isSetting(option)).map(optionItem);
+  const sets = commonSets.filter(({ items }) => items.every((item) => listed.includes(item)));
+  return [
+    ...listed.filter((item) => !sets.some(({ items }) => items.includes(item))),
+    ...sets.map(({ title }) => link(title, `${title} options`)),
+  ];
+}
+
+/** Describes a command or a group, without the options that the groups above it have listed already. */
+function describe(command: Command, inherited: readonly string[] = []): string {
+  const [first, second] = command.commands;
+  if (first !== undefined && second === undefined) return describe(first, inherited);
+  const accepted = acceptedBy(command);
+  const own = accepted.filter((each) => !inherited.includes(each));
+  const items = own.filter((each) => each.startsWith('- '));
+  const sets = own.filter((each) => !items.includes(each));
   return paragraphs([
-    isMechanism && command.parent ? sentence(command.parent.description()) : '',
+    `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
     sentence(command.description()),
-    usage.length > 1 ? `\`\`\`text\n${usage.join(' ')}\n\`\`\`` : '',
-    table(
-      [argumentRows.length > 0 ? 'argument' : 'option', 'meaning'],
-      [...argumentRows, ...own.map(optionRow)],
-    ),
-    isServe ? 'Its other options are the [settings](settings.md).' : '',
-    links.length > 0 ? `Common options: ${links.join(', ')}.` : '',
-    notesOf(command),
+    [
+      ...command.registeredArguments.map(argumentItem),
+      ...items,
+      ...(sets.length > 0 ? [`- ${sets.join(', ')} options`] : []),
+    ].join('\n'),
+    isServe(command) ? 'Its other options are the [settings](settings.md).' : '',
+    first === undefined ? notesOf(command) : '',
+    ...command.commands.map((each) => describe(each, accepted)),
   ]);
 }
 
@@ -110,28 +122,12 @@ const overview = (title: string, commands: readonly Command[]): string =>
     ]),
   );
 
-function describeGroup(group: Command): string {
-  const leaves = leavesOf(group);
-  return paragraphs([
-    sentence(group.description()),
-    overview('command', leaves),
-    ...leaves.flatMap((command) => [`### ${nameOf(command)}`, describeCommand(command)]),
-  ]);
-}
-
 const byHeading = Map.groupBy(program.commands, (command) => command.helpGroup().replace(':', ''));
 const body = paragraphs([
   ...[...byHeading].map(([heading, commands]) => overview(heading, commands)),
   '## Common options',
-  'Each command below names the sets of options that it accepts.',
-  ...commonSets.flatMap(({ title, options }) => [
-    `### ${title} options`,
-    table(['option', 'meaning'], options.map(optionRow)),
-  ]),
-  ...program.commands.flatMap((command) => [
-    `## ${nameOf(command)}`,
-    command.commands.length === 0 ? describeCommand(command) : describeGroup(command),
-  ]),
+  ...commonSets.flatMap(({ title, items }) => [`### ${title} options`, items.join('\n')]),
+  ...program.commands.map((command) => describe(command)),
 ]);
 
 writeFileSync(
@@ -141,6 +137,9 @@ writeFileSync(
 
 This page has the \`--help\` of every \`lockholm\` command. Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it
 fails, and 2 if its arguments are wrong. With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints its stack.
+
+Options that all commands of a group accept are listed once, under that group. So \`lockholm hsm key wrap rsa-aes\` also takes the options
+of \`lockholm hsm key wrap\` and \`lockholm hsm key\`.
 
 ${body}
 `,

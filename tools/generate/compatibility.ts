@@ -8,8 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type KeySpecRow, keySpecs } from '../../src/base/aws/key-specs.ts';
 import * as cloudHsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
-import { metadata, operations } from '../../src/base/aws/shapes/kms.ts';
-import type { OperationModel } from '../../src/base/aws/shapes/operation-model.ts';
+import { metadata } from '../../src/base/aws/shapes/kms.ts';
 import { metadata as tagging } from '../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
 import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
 import { cloudHsmService } from '../../src/server/services/cloudhsm/index.ts';
@@ -27,28 +26,43 @@ const FILE = join(import.meta.dirname, '../../docs/reference/compatibility.md');
 /** Reports whether a member is for VPC endpoint services, which Lockholm does not have. */
 const isOfVpcEndpoints = (member: string): boolean => member.startsWith('XksProxyVpc');
 
-function operationLine(
-  rows: ServiceDefinition['operations'],
-  [name, { input }]: [string, OperationModel],
-): string {
-  const row = rows.find((each) => each.name === name);
-  if (row === undefined) return `| ${name} | no | |`;
-  const refused = (member: string): boolean =>
-    (row.accepts !== 'all' && !row.accepts.includes(member)) || isOfVpcEndpoints(member);
-  const members = Object.keys(input.members).map((member) =>
-    refused(member) ? `~~\`${member}\`~~` : `\`${member}\``,
+const asCode = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
+
+/** Returns the lists of a service's operations: those that are built, the others, and refused parameters. */
+function operationLists({ model, operations: rows }: ServiceDefinition): string {
+  const all = Object.values(model.operations).map(({ name, input }) => {
+    const accepts = rows.find((row) => row.name === name)?.accepts;
+    const isRefused = (member: string) =>
+      accepts !== undefined && ((accepts !== 'all' && !accepts.includes(member)) || isOfVpcEndpoints(member));
+    return { name, isBuilt: accepts !== undefined, refused: Object.keys(input.members).filter(isRefused) };
+  });
+  const list = (title: string, items: readonly string[], separator = ', ') =>
+    items.length === 0 ? [] : [`- **${title}:** ${items.join(separator)}.`];
+  const names = (isBuilt: boolean) => all.filter((each) => each.isBuilt === isBuilt).map(({ name }) => name);
+  const refusals = all.flatMap(({ name, refused }) =>
+    refused.length === 0 ? [] : [`${asCode(refused)} of ${name}`],
   );
-  return `| ${name} | yes | ${members.join(', ')} |`;
+  return [
+    ...list('Built', names(true)),
+    ...list('Not built', names(false)),
+    ...list('Refused parameters', refusals, '; '),
+  ].join('\n');
 }
 
-function keySpecLine([spec, { algorithms, supported }]: [string, KeySpecRow]): string {
-  const usages = Object.entries(algorithms).map(
-    ([usage, names]) => `${usage}: ${names.map((name) => `\`${name}\``).join(', ')}`,
+/** Returns a row for each group of key specs that have the same usages and algorithms. */
+function keySpecLines(): readonly string[] {
+  const cells = ([, { algorithms, supported }]: [string, KeySpecRow]) => {
+    const usages = Object.entries(algorithms).map(([usage, names]) => `${usage}: ${asCode(names)}`);
+    return `${usages.join('; ')} | ${supported ? 'yes' : 'no'}`;
+  };
+  return [...Map.groupBy(Object.entries<KeySpecRow>(keySpecs), cells)].map(
+    ([rest, specs]) => `| ${specs.map(([spec]) => spec).join(', ')} | ${rest} |`,
   );
-  return `| ${spec} | ${usages.join('; ')} | ${supported ? 'yes' : 'no'} |`;
 }
 
-const supportLine = ([name, built]: [string, boolean]): string => `| \`${name}\` | ${built ? 'yes' : 'no'} |`;
+/** Returns the names that are supported, or those that are not. */
+const namesIn = (support: Iterable<[string, boolean]>, isSupported: boolean): string =>
+  asCode([...support].filter(([, each]) => each === isSupported).map(([name]) => name));
 
 /** The services whose sections say more than their definitions do. */
 const sections: Readonly<Record<string, () => string>> = {
@@ -122,24 +136,19 @@ ${conditionKeySection()}`;
 }
 
 function kmsSection(): string {
-  const all = Object.entries<OperationModel>(operations);
-  const built = kmsService.operations;
   return `## ${metadata.serviceFullName} (${metadata.apiVersion})
 
-${built.length} of ${all.length} operations. Crossed-out parameters return \`UnsupportedOperationException\`. No parameter is
-silently ignored.
+A refused parameter returns \`UnsupportedOperationException\`. No parameter is silently ignored.
 
-| operation | built | parameters |
-|---|---|---|
-${all.map((each) => operationLine(kmsService.operations, each)).join('\n')}
+${operationLists(kmsService)}
 
 ### Keys
 
 | key spec | usages and their algorithms | built |
 |---|---|---|
-${Object.entries<KeySpecRow>(keySpecs).map(keySpecLine).join('\n')}
+${keySpecLines().join('\n')}
 
-The supported origins are \`AWS_KMS\`, \`EXTERNAL\` and \`AWS_CLOUDHSM\`.
+The supported origins are \`AWS_KMS\`, \`EXTERNAL\`, \`AWS_CLOUDHSM\` and \`EXTERNAL_KEY_STORE\`.
 
 ### Multi-Region keys
 
@@ -158,13 +167,10 @@ Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../use/byok.md))
 rotation to new material are supported. Unsupported wrapping algorithms return \`UnsupportedOperationException\`; AWS
 itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
-| wrapping algorithm | supported |
-|---|---|
-${[...wrappingAlgorithms].map(supportLine).join('\n')}
-
-| wrapping key spec | supported |
-|---|---|
-${[...wrappingKeySpecs].map(supportLine).join('\n')}
+| wrapping | supported | not supported |
+|---|---|---|
+| algorithms | ${namesIn(wrappingAlgorithms, true)} | ${namesIn(wrappingAlgorithms, false)} |
+| key specs | ${namesIn(wrappingKeySpecs, true)} | ${namesIn(wrappingKeySpecs, false)} |
 
 ### Attested calls
 
@@ -214,9 +220,8 @@ Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external
 }
 
 function conditionKeySection(): string {
-  const list = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
   const lines = conditionKeyGaps.map(
-    ({ keys, actions, reason }) => `| ${list(keys)} | ${list(actions)} | ${reason} |`,
+    ({ keys, actions, reason }) => `| ${asCode(keys)} | ${asCode(actions)} | ${reason} |`,
   );
   return `## Condition keys
 
@@ -233,45 +238,26 @@ values that are not confirmed on AWS.
 `;
 }
 
-function plainSection({ name: service, model, operations: rows, errors }: ServiceDefinition): string {
-  const all = Object.values(model.operations);
-  const lines = all.map(({ name, input }) => {
-    const accepts = rows.find((row) => row.name === name)?.accepts;
-    if (accepts === undefined) return `| ${name} | no |`;
-    const refused = Object.keys(input.members).filter(
-      (member) => accepts !== 'all' && !accepts.includes(member),
-    );
-    return `| ${name} | yes${refused.length === 0 ? '' : `, without ${refused.join(', ')}`} |`;
-  });
+function plainSection(service: ServiceDefinition): string {
+  const { model, errors } = service;
   return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-${rows.length}${service in awsOperations ? ` of ${awsOperations[service]}` : ''} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
-is refused as unknown.
+What is not built or is refused returns \`${errors.unsupported('').code}\`. An operation that is not listed is refused as unknown.
 
-| operation | built |
-|---|---|
-${lines.join('\n')}
+${operationLists(service)}
 `;
 }
 
 function cloudHsmSection(): string {
-  const all = Object.entries<OperationModel>(cloudHsm.operations);
-  const lines = all.map(
-    ([name]) => `| ${name} | ${cloudHsmService.operations.some((row) => row.name === name) ? 'yes' : 'no'} |`,
-  );
-  const built = all.filter(([name]) => cloudHsmService.operations.some((row) => row.name === name));
   return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
 
-${built.length} of ${all.length} operations. Clients speak AWS JSON or Smithy RPC v2 CBOR. How to use them:
-[hsm.md](../use/hsm.md).
+Clients speak AWS JSON or Smithy RPC v2 CBOR. See [the guide](../use/hsm.md).
 
-| operation | built |
-|---|---|
-${lines.join('\n')}
+${operationLists(cloudHsmService)}
 
 ### What differs
 
-- HSMs are virtual: one process each, on this machine. Nothing here is validated under FIPS 140: \`Mode\` and \`HsmType\` are
+- HSMs are virtual: one process each. Nothing here is validated under FIPS 140: \`Mode\` and \`HsmType\` are
   checked, shown and compared as AWS does, and make no other difference. \`ModifyCluster\` refuses \`HsmType\`.
 - There is no network to place HSMs in. \`SubnetIds\` are taken as they are, the first for zone \`a\` of the Region, the second
   for \`b\`, and so on; \`VpcId\` and \`SecurityGroup\` are fixed placeholders. \`EniIp\` is an address of 127.0.0.0/8, on
@@ -321,17 +307,24 @@ trails cannot be created. There are no Insights events.
 `;
 }
 
-function s3Line({ name, headers = {}, query = [] }: S3Operation): string {
-  const supported = Object.entries(headers).map(([header, values]) =>
-    values === 'any'
-      ? `\`${header}${header.endsWith('-') ? '*' : ''}\``
-      : `\`${header}\`: ${values.join(', ')}`,
-  );
-  const parameters = query.map((parameter) => `\`${parameter}\``);
-  return `| ${name} | ${supported.join('; ')} | ${parameters.join(', ')} |`;
-}
-
 const s3Table = s3Operations.filter((row) => !refusedSettings.includes(row));
+
+/** Returns a row for each group of headers and parameters that the same operations support. */
+function s3Lines(): readonly string[] {
+  const inputsOf = ({ headers = {}, query = [] }: S3Operation) => [
+    ...Object.entries(headers).map(([header, values]) =>
+      values === 'any'
+        ? `\`${header}${header.endsWith('-') ? '*' : ''}\``
+        : `\`${header}\`: ${values.join(', ')}`,
+    ),
+    ...query.map((parameter) => `\`?${parameter}\``),
+  ];
+  const operationsWith = (input: string) =>
+    s3Table.flatMap((row) => (inputsOf(row).includes(input) ? [row.name] : [])).join(', ');
+  return [...Map.groupBy(new Set(s3Table.flatMap(inputsOf)), operationsWith)].map(
+    ([names, inputs]) => `| ${inputs.join('; ')} | ${names} |`,
+  );
+}
 
 function s3Section(): string {
   return `## Amazon Simple Storage Service (2006-03-01)
@@ -340,9 +333,14 @@ The operations below work in path style and, with \`--s3-domain\`, in virtual-ho
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
 header that is not in this table, unless it changes nothing. How to use them: [s3.md](../use/s3.md).
 
-| operation | conditions and \`x-amz-\` headers supported | parameters supported |
-|---|---|---|
-${s3Table.map(s3Line).join('\n')}
+- **Built:** ${s3Table
+    .map(({ name }) => name)
+    .sort()
+    .join(', ')}.
+
+| conditions, headers and \`?parameters\` | operations that support them |
+|---|---|
+${s3Lines().join('\n')}
 
 Every operation understands \`x-amz-date\`, \`x-amz-content-sha256\`, \`x-amz-expected-bucket-owner\`, \`x-amz-user-agent\` and
 \`x-amz-request-payer: requester\`. Signatures are of version 4, in the header or the query. Bodies of PutObject may be

@@ -17,11 +17,16 @@ import {
 const names = Object.keys(declarations) as DeclaredName[] satisfies (OperatorName | 'Reset')[];
 const logs = { account: "that account's", all: "every account's", approved: 'if approved', none: 'no' };
 
-function row(name: DeclaredName): string {
+/** Returns the cells after the first. Operations whose cells are equal share a row. */
+function cellsOf(name: DeclaredName): string {
   const declaration: Declaration = declarations[name];
   const { reveals, writes, action } = declaration;
-  return `| ${name} | ${reveals} | ${writes} | ${action ? `\`${action}\`` : 'no'} | ${logs[tenantLogOf(declaration)]} |`;
+  return `${reveals} | ${writes} | ${action ? `\`${action}\`` : 'no'} | ${logs[tenantLogOf(declaration)]}`;
 }
+
+const rows = [...Map.groupBy(names.toSorted(), cellsOf)].map(
+  ([cells, group]) => `| ${group.join(', ')} | ${cells} |`,
+);
 
 const legend = (title: string, open: object, guarded: object): string =>
   [
@@ -48,8 +53,8 @@ The column *approval* names the action in the rules. Each operation that has one
 and reveals no more than the inventory. Deactivating or renaming an access key, and a dry run, need no approval. The entries of a
 [legal order](../operate/legal-orders.md#notice) reach the tenant with its notice.
 
-| operation | reveals | writes | approval | in a tenant's log |
+| operations | reveals | writes | approval | in a tenant's log |
 |---|---|---|---|---|
-${names.map(row).join('\n')}
+${rows.join('\n')}
 `,
 );

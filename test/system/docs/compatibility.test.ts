@@ -55,6 +55,13 @@ test('the tools that tests run are listed with the versions that are pinned', as
 async function saidOf(service: string): Promise<ReadonlyMap<string, string>> {
   const text = await readFile(page, 'utf8');
   const section = text.split(/^## /m).find((each) => each.startsWith(service)) ?? '';
-  const lines = section.matchAll(/^\| (\w+) \| (yes|no)(?:, without [\w, ]+)? \|/gm);
-  return new Map([...lines].map(([, name = '', built = '']) => [name, built]));
+  const listed = (title: string) =>
+    section
+      .split('\n')
+      .filter((line) => line.startsWith(`- **${title}:** `))
+      .flatMap((line) => line.slice(`- **${title}:** `.length, -1).split(', '));
+  return new Map([
+    ...listed('Built').map((name) => [name, 'yes'] as const),
+    ...listed('Not built').map((name) => [name, 'no'] as const),
+  ]);
 }
