@@ -1,5 +1,6 @@
-# Tests and builds every change. A tag such as v1.2.3 also publishes the packages and the image, with provenance.
-# This workflow passes actionlint, but has not run on GitHub yet.
+# Tests and builds every change. A tag such as v1.2.3 also publishes the packages, the image and the chart, with
+# provenance. docs/internals/releasing.md lists what the repository's owner must set first.
+# This workflow passes actionlint, but has never run on GitHub.
 name: Build
 
 on:
@@ -41,9 +42,14 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Check that the tag is the version in package.json
+      - name: Check that package.json, the chart and the release notes have the tag's version
         if: github.ref_type == 'tag'
-        run: diff <(echo "$GITHUB_REF_NAME") <(jq -r '"v" + .version' package.json)
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          diff <(echo "$version") <(jq -r .version package.json)
+          grep -Fx "version: $version" packaging/helm/lockholm/Chart.yaml
+          grep -Fx "appVersion: $version" packaging/helm/lockholm/Chart.yaml
+          grep -Fx "## $version" CHANGELOG.md
       - run: npm run package
       - name: Check that a second clone gives the same bytes
         if: github.ref_type == 'tag'
@@ -70,6 +76,7 @@ jobs:
           path: |
             release/
             image.tar
+            packaging/helm/
           if-no-files-found: error
 
   # Only this job may write or attest, and it runs no code of Lockholm or its dependencies.
@@ -109,6 +116,29 @@ jobs:
         with:
           subject-name: ${{ steps.image.outputs.name }}
           subject-digest: ${{ steps.image.outputs.digest }}
+          push-to-registry: true
+          create-storage-record: false
+      # The published chart names the published image by its digest.
+      - name: Push the chart
+        id: chart
+        env:
+          GH_TOKEN: ${{ github.token }}
+          IMAGE: ${{ steps.image.outputs.name }}
+          DIGEST: ${{ steps.image.outputs.digest }}
+        run: |
+          chart=packaging/helm/lockholm
+          sed -i "s|^image: \"\"\$|image: $IMAGE@$DIGEST|" "$chart/values.yaml"
+          grep -Fx "image: $IMAGE@$DIGEST" "$chart/values.yaml"
+          helm package "$chart" --destination chart
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          helm push chart/lockholm-*.tgz "oci://$IMAGE/charts" 2>&1 | tee pushed.txt
+          digest=$(sed -n 's/^Digest: //p' pushed.txt)
+          printf 'name=%s\ndigest=%s\n' "$IMAGE/charts/lockholm" "${digest:?}" >> "$GITHUB_OUTPUT"
+      - name: Attest the chart
+        uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        with:
+          subject-name: ${{ steps.chart.outputs.name }}
+          subject-digest: ${{ steps.chart.outputs.digest }}
           push-to-registry: true
           create-storage-record: false
       - name: Publish the packages

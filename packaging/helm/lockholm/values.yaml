@@ -1,6 +1,6 @@
 # See docs/operate/kubernetes.md. The chart creates no Secret, so Helm's history never has one.
 
-# Required. Build it from the Containerfile, and push it to your registry.
+# Required. Build it from the Containerfile, and push it to your registry. A published chart names its release's image.
 image: ""
 imagePullSecrets: []
 replicas: 3
