@@ -74,7 +74,8 @@ test('the server has no seal, and its front cannot read the pre-shared key', asy
   );
   const { SealState, Sandbox } = await callOperator(data, 'GetStatus', {});
   assert.equal(SealState.Path, `127.0.0.1:${hostData}/seal`);
-  assert.deepEqual([SealState.KeyHost, SealState.KeyHostSince], [{ Address: listen }, 1]);
+  const { KeyHost, KeyHostSince } = SealState;
+  assert.deepEqual([KeyHost?.Address, KeyHost?.Problem, KeyHostSince], [listen, undefined, 1]);
   assert.deepEqual(Sandbox?.Readable, []);
   assert.match(host.logged(), /"server-connected","from":"127\.0\.0\.1"/);
 });
