@@ -1,21 +1,24 @@
 /**
  * `--against COMMIT`: measures what the changes since a commit cost, in requests per CPU-second of the
- * server.
+ * server, and in the time of a start.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { runToEnd } from './child.ts';
+import { lockholmInClone, programIn } from './contenders/lockholm.ts';
 import type { Group, Subject, Trial } from './groups/group.ts';
 import { type Options, UsageError } from './options.ts';
 import { benchPath, projectPath } from './paths.ts';
 import { titleOf } from './render.ts';
 import { quantile } from './results.ts';
 import { WARM_UP_SECONDS } from './rounds.ts';
+import { startServer } from './server.ts';
 import { logProgress, type Workbench } from './workbench.ts';
 
 export interface Comparison {
   readonly title: string;
-  /** For each pair of turns, the working tree's requests per CPU-second divided by the commit's. */
+  /** For each pair of turns, the working tree's figure divided by the commit's. */
   readonly ratios: readonly number[];
 }
 
@@ -41,6 +44,32 @@ export async function checkOut(commit: string): Promise<string> {
   return folder;
 }
 
+/** Like `checkOut`, and builds the bundle that the commit ships. */
+export async function buildCommit(commit: string): Promise<string> {
+  const folder = await checkOut(commit);
+  if (existsSync(programIn(folder))) return folder;
+  // The checkout has no Node of its own. If it lacks the bundler, it finds ours in a folder above it.
+  const node = join(folder, 'node_modules', '.bin', 'node');
+  mkdirSync(dirname(node), { recursive: true });
+  rmSync(node, { force: true });
+  symlinkSync(process.execPath, node);
+  await runToEnd(process.execPath, [join(folder, 'tools', 'release', 'build.ts')]);
+  return folder;
+}
+
+/** Compares the time from `bin/lockholm serve`, with an empty data folder, to the first answer. */
+export async function compareStarts(checkout: string, { rounds }: Options): Promise<Comparison> {
+  const seconds = async (clone: string): Promise<number> => {
+    const server = await startServer(lockholmInClone, clone);
+    await server.stop();
+    return server.firstAnswerSeconds;
+  };
+  // The first start of a clone may build it.
+  for (const clone of [projectPath(), checkout]) await seconds(clone);
+  const title = 'Time from start to first answer in a clone';
+  return { title, ratios: await measurePairs(title, rounds, projectPath(), checkout, seconds) };
+}
+
 /** Runs a group's trials on two builds in turn. Rejects if either build answers with an error. */
 export async function compareGroup(group: Group, now: Workbench, then: Workbench): Promise<Comparison[]> {
   const ours = (trials: readonly Trial[]) =>
@@ -64,7 +93,6 @@ export async function compareGroup(group: Group, now: Workbench, then: Workbench
   }
 }
 
-/** Swaps the order in each pair, so that a machine that is slowing down favours neither build. */
 async function alternate(title: string, now: Subject, then: Subject, { rounds, seconds }: Options) {
   const rate = async (subject: Subject): Promise<number> => {
     const { errors, firstError, requestsPerCpuSecond } = await subject.turn(seconds);
@@ -73,21 +101,23 @@ async function alternate(title: string, now: Subject, then: Subject, { rounds, s
     return requestsPerCpuSecond;
   };
   for (const subject of [now, then]) await subject.turn(WARM_UP_SECONDS);
+  return measurePairs(title, rounds, now, then, rate);
+}
+
+/** Swaps the order in each pair, so that a machine that is slowing down favours neither build. */
+async function measurePairs<T>(title: string, rounds: number, now: T, then: T, measure: (build: T) => Promise<number>) {
   const ratios: number[] = [];
   for (let pair = 1; pair <= rounds; pair += 1) {
     logProgress(`${title}, pair ${pair} of ${rounds}`);
     const isNowFirst = pair % 2 === 1;
-    const first = await rate(isNowFirst ? now : then);
-    const second = await rate(isNowFirst ? then : now);
+    const first = await measure(isNowFirst ? now : then);
+    const second = await measure(isNowFirst ? then : now);
     ratios.push(isNowFirst ? first / second : second / first);
   }
   return ratios;
 }
 
-/**
- * Returns one line with the median ratio and its quartiles. A ratio above 1 means that the working tree is
- * faster.
- */
+/** Returns one line with the median ratio and its quartiles. */
 export function renderComparison({ title, ratios }: Comparison): string {
   const at = (share: number) => quantile(ratios, share);
   const spread = `quartiles ${at(0.25).toFixed(3)} to ${at(0.75).toFixed(3)}, ${ratios.length} pairs`;

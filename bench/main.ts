@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
-import { type Comparison, checkOut, compareGroup, renderComparison } from './against.ts';
+import { type Comparison, buildCommit, compareGroup, compareStarts, renderComparison } from './against.ts';
 import { custody } from './groups/custody.ts';
 import { flood } from './groups/flood.ts';
 import type { Group } from './groups/group.ts';
@@ -104,12 +104,15 @@ const compare = async (options: Options, commit: string): Promise<void> => {
   // The other groups load code of the working tree into the benchmark's own processes.
   const wanted = [kms, keyPairs, s3].filter((group) => isWanted(group, now));
   if (wanted.length === 0) throw new UsageError('--against compares operations of kms, key-pairs and s3.');
-  const then = new Workbench(options, await checkOut(commit));
+  const checkout = await buildCommit(commit);
+  const then = new Workbench(options, checkout);
   closeOnSignal(now, then);
   const comparisons: Comparison[] = [];
   for (const group of wanted) comparisons.push(...(await compareGroup(group, now, then)));
   const lines = [`Requests per CPU-second, as a share of ${commit}:`, ...comparisons.map(renderComparison)];
-  console.log(options.json ? JSON.stringify(comparisons, null, 2) : lines.join('\n  '));
+  const start = await compareStarts(checkout, options);
+  const text = `${lines.join('\n  ')}\n${renderComparison(start)}`;
+  console.log(options.json ? JSON.stringify([...comparisons, start], null, 2) : text);
 };
 
 const run = async (options: Options): Promise<void> => {

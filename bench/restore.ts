@@ -1,6 +1,6 @@
 /**
  * Makes calls of Encrypt with a backup on, and reports their bytes in the log and in the repository, and the
- * time to restore them. It runs on Linux. Usage: node bench/restore.ts [--calls N]
+ * time to restore them. It runs on Linux. Usage: npm run bench -- restore [--calls N]
  */
 import { mkdtempDisposableSync, readdirSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';

@@ -1,9 +1,8 @@
 /**
  * Measures the time from `lockholm serve` to the answer of a first Encrypt, with one key and with many, on
  * both stores, after a stop and after SIGKILL. Usage: npm run bench -- start [--keys N] [--rounds N]
- * [--against COMMIT] `--against` compares with that commit on SQLite instead, and runs both from source,
- * which is slower than the build. The first run creates the keys through the API, and keeps them in the
- * temporary folder for later runs.
+ * [--against COMMIT] `--against` compares with that commit on SQLite instead. The first run creates the keys
+ * through the API, and keeps them in the temporary folder for later runs.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
@@ -14,10 +13,9 @@ import { createSealFile } from '../src/keys/seal/file/file.ts';
 import { createRootKey } from '../test/support/nodes.ts';
 import { startPostgres } from '../test/support/postgres.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';
-import { checkOut } from './against.ts';
-import { credentialsIn } from './contenders/lockholm.ts';
+import { buildCommit } from './against.ts';
+import { credentialsIn, programIn } from './contenders/lockholm.ts';
 import { cpuSeconds } from './cpu.ts';
-import { projectPath } from './paths.ts';
 import { type Credentials, call, type Input } from './requests.ts';
 import { quantile } from './results.ts';
 
@@ -35,7 +33,7 @@ const CACHE = join(tmpdir(), 'lockholm-bench-start');
 
 interface Subject {
   readonly name: string;
-  /** The default is the build. */
+  /** The default is the working tree. */
   readonly checkout?: string;
 }
 
@@ -91,7 +89,7 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
   const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) : 0);
   const args = postgres ? ['--store', postgres.url, '--seal', seal] : [];
   const start = () =>
-    startProcess({ data, args, ...(checkout && { program: join(checkout, 'src', 'main.ts') }) });
+    startProcess({ data, args, ...(checkout && { program: programIn(checkout) }) });
 
   let server = await start();
   closing.defer(async () => void (await server.stop()));
@@ -122,10 +120,10 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
 
 mkdirSync(CACHE, { recursive: true, mode: 0o711 });
 if (statSync(CACHE).uid !== process.getuid?.()) throw new Error(`${CACHE} belongs to another user`);
-const earlier = options.against && (await checkOut(options.against));
+const earlier = options.against && (await buildCommit(options.against));
 const subjects: readonly Subject[] = earlier
   ? [
-      { name: 'SQLite', checkout: projectPath() },
+      { name: 'SQLite' },
       { name: basename(earlier).slice(0, 15), checkout: earlier },
     ]
   : [{ name: 'SQLite' }, { name: 'PostgreSQL' }];

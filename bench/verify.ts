@@ -3,6 +3,7 @@
  * `lockholm audit verify`. Usage: npm run bench -- verify [ENTRIES]. Fails if a million entries need 30 s, or
  * if the command needs 300 MiB.
  */
+import { lockholmMain } from '../test/support/environment.ts';
 import { spawnSync } from 'node:child_process';
 import { HistoryFile } from '../src/server/log/history/history-file.ts';
 import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
@@ -72,7 +73,7 @@ try {
     'data:text/javascript,process.on("exit", () => console.log(JSON.stringify(process.resourceUsage())))';
   const command = ['audit', 'verify', '--quiet', '--data', data, '--state', lone.path('saved')];
   const started = performance.now();
-  const { status, stdout } = spawnSync(process.execPath, ['--import', usage, 'src/main.ts', ...command], {
+  const { status, stdout } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const seconds = (performance.now() - started) / 1000;

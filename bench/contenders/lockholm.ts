@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { lockholmMain } from '../../test/support/environment.ts';
+import { projectPath } from '../paths.ts';
 import type { Credentials } from '../requests.ts';
 import type { Contender } from './contender.ts';
 
@@ -20,16 +22,29 @@ export const credentialsIn = (folder: string): Credentials => {
   };
 };
 
+/** Returns the main file of the bundle: the working tree's, or the one that `buildCommit` has made. */
+export const programIn = (checkout: string): string =>
+  checkout === projectPath() ? lockholmMain : join(checkout, 'dist', 'main.js');
+
 export const lockholm: Contender = {
   name: 'lockholm',
   about: 'signatures verified, keys in a sandboxed process, audit log synced before each answer',
   install: async () => undefined,
   command: (port, folder, checkout) => ({
     program: process.execPath,
-    args: [join(checkout, 'src', 'main.ts'), 'serve', '--data', folder, '--listen', `127.0.0.1:${port}`],
+    args: [programIn(checkout), 'serve', '--data', folder, '--listen', `127.0.0.1:${port}`],
   }),
   readyPath: '/healthz',
   credentials: credentialsIn,
+};
+
+/** The server as the user of a clone starts it, which includes the check that its build is up to date. */
+export const lockholmInClone: Contender = {
+  ...lockholm,
+  command: (port, folder, checkout) => ({
+    program: join(checkout, 'bin', 'lockholm'),
+    args: lockholm.command(port, folder, checkout).args.slice(1),
+  }),
 };
 
 export const lockholmWithBackup: Contender = {
@@ -38,7 +53,7 @@ export const lockholmWithBackup: Contender = {
   about: 'as lockholm, with a backup repository on the same disk',
   command(port, folder, checkout) {
     const repository = join(folder, 'repository');
-    execFileSync(process.execPath, [join(checkout, 'src', 'main.ts'), 'backup', 'init', repository]);
+    execFileSync(process.execPath, [programIn(checkout), 'backup', 'init', repository]);
     const { program, args } = lockholm.command(port, join(folder, 'data'), checkout);
     return { program, args: [...args, '--backup', repository] };
   },

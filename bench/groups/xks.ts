@@ -3,12 +3,11 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
-import { programEnvironment } from '../../test/support/environment.ts';
+import { lockholmMain, programEnvironment } from '../../test/support/environment.ts';
 import { type ProxyFile, requestMetadata } from '../../test/support/xks.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
 import { measureTurn, spanOf } from '../measure.ts';
-import { projectPath } from '../paths.ts';
 import { kmsMessage, type Message, type Target, wireRequest } from '../requests.ts';
 import { freePort } from '../server.ts';
 import type { Group, Subject } from './group.ts';
@@ -34,7 +33,7 @@ const withProxy = (apiPort: number): Contender => ({
 });
 
 function createProxy(folder: string) {
-  const args = [projectPath('src', 'main.ts'), 'xks', 'create', NAME, '--data', folder, '--json'];
+  const args = [lockholmMain, 'xks', 'create', NAME, '--data', folder, '--json'];
   const env = { ...programEnvironment, XDG_STATE_HOME: folder };
   const { Proxy: proxy } = JSON.parse(
     execFileSync(process.execPath, args, { cwd: folder, env, stdio: 'pipe' }).toString(),

@@ -1,10 +1,10 @@
 /**
- * Locates the entry points of Lockholm's processes and threads. In a clone they are TypeScript files. The
- * published package has one JavaScript file for each, with common code in `shared/` (tools/release/build.ts).
+ * Locates the entry points of Lockholm's processes and threads. In the sources they are TypeScript files. A
+ * build has one JavaScript file for each, with common code in `shared/` (tools/release/build.ts).
  */
 import { extname, join } from 'node:path';
 
-/** `src/` in a clone, `dist/` in an installation. This module is one folder below it in both. */
+/** `src/`, or the folder of a build, beside package.json. This module is one folder below it in both. */
 export const programFolder = join(import.meta.dirname, '..');
 
 /** All entry points except `main`, which starts them. */
@@ -25,8 +25,6 @@ export const programs = [
   'server/platform/database/sqlite/erase-worker',
 ] as const;
 
-/**
- * Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation.
- */
+/** Returns the absolute path of an entry point: a `.ts` file in the sources, a JavaScript file in a build. */
 export const programFile = (program: 'main' | (typeof programs)[number]): string =>
   join(programFolder, `${program}${extname(import.meta.filename)}`);

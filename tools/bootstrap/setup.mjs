@@ -1,5 +1,9 @@
-/** npm run setup: installs what bin/lockholm needs. Unlike `npm ci`, it is safe beside a running server. */
+/** npm run setup: installs and builds bin/lockholm. Unlike `npm ci`, it is safe beside a running server. */
 import { ensureProgramInstalled } from './install.mjs';
+import { cloneProgram } from './program.mjs';
 import { main } from './project.mjs';
 
-await main(ensureProgramInstalled);
+await main(async () => {
+  await ensureProgramInstalled();
+  await cloneProgram();
+});

@@ -1,15 +1,16 @@
 /**
- * npm run up: installs if need be, then serves, on the pinned Node. Arguments go to `lockholm serve`:
+ * npm run up: installs and builds if need be, then serves, on the pinned Node. Arguments go to `lockholm serve`:
  *   npm run up -- --listen 127.0.0.1:4600 --data /var/lib/lockholm
  */
 import { buildConsoleWhenServed } from './console.mjs';
 import { runInForeground } from './foreground.mjs';
 import { ensureProgramInstalled } from './install.mjs';
-import { inRoot, main } from './project.mjs';
+import { cloneProgram } from './program.mjs';
+import { main } from './project.mjs';
 
 await main(async () => {
   await ensureProgramInstalled();
   buildConsoleWhenServed(
-    runInForeground('server', [inRoot('src', 'main.ts'), 'serve', ...process.argv.slice(2)]),
+    runInForeground('server', [await cloneProgram(), 'serve', ...process.argv.slice(2)]),
   );
 });

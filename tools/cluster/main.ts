@@ -5,8 +5,13 @@ import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { messageOf } from '../../src/base/errors.ts';
 import { quoteForShell } from '../../src/cli/output.ts';
-import { type Cluster, defaultFolder, NODES, startCluster } from './cluster.ts';
-import { drill } from './drill.ts';
+import { cloneProgram } from '../bootstrap/program.mjs';
+import type { Cluster } from './cluster.ts';
+
+// The nodes are started by the tests' helpers, which read this variable when they load.
+process.env.TESTED_PROGRAM ??= await cloneProgram();
+const { defaultFolder, NODES, startCluster } = await import('./cluster.ts');
+const { drill } = await import('./drill.ts');
 
 const INTERRUPTED = 130;
 

@@ -4,7 +4,7 @@
  */
 import { chmodSync, cpSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { Failure, inRoot, main, run } from '../bootstrap/project.mjs';
 
 const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
 
@@ -15,8 +15,8 @@ const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/databa
 export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap: '' | 'hidden' = '') => {
   const made = `${folder}.${process.pid}`;
   const { code, output } = await run(
-    pinnedNode,
-    [inRoot('tools/release/bundle.ts'), made, frontModule, sourcemap],
+    process.execPath,
+    ['--disable-sigusr1', inRoot('tools/release/bundle.ts'), made, frontModule, sourcemap],
     {
       capture: true,
     },

@@ -18,9 +18,12 @@ interface Locked extends Omit<Component, 'name'> {
   readonly bin?: { readonly node?: string };
 }
 
+/** A clone needs the bundler to run. A package has only the helpers that `rolldown` adds to a bundle. */
+const isBundlerPart = (path: string) => /node_modules\/@(?:rolldown|oxc-project)\//.test(path);
+
 const lockedIn = (folder: string) =>
   Object.entries<Locked>(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
-    .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(folder, path)))
+    .filter(([path, { dev }]) => path !== '' && !dev && !isBundlerPart(path) && existsSync(inRoot(folder, path)))
     .map(([path, locked]) => ({
       ...locked,
       path: `${folder}/${path}`,

@@ -1,13 +1,13 @@
 /** Chooses a program by its name, for `npm run bench` and `npm run soak`. */
 import { pinnedNode, run } from '../bootstrap/project.mjs';
-import { build } from '../release/build.ts';
+import { ensureBuilt } from '../bootstrap/program.mjs';
 
 export interface NamedProgram {
   /** A path from the clone's root. */
   readonly file: string;
   /** One line for the list of names. */
   readonly about: string;
-  /** Whether its servers run from a fresh build in dist/, as published, instead of from source. */
+  /** Whether its servers run from the bundle, as published, instead of from source. */
   readonly needsBuild?: boolean;
   /** Environment variables that apply unless the caller has set them. */
   readonly defaults?: Readonly<Record<string, string>>;
@@ -37,7 +37,7 @@ export async function runNamed(
   const env = {
     ...program.defaults,
     ...process.env,
-    ...(program.needsBuild && { TESTED_PROGRAM: await build() }),
+    ...(program.needsBuild && { TESTED_PROGRAM: await ensureBuilt('clone') }),
     // An installed server has no such cache, so it would flatter the measured starts.
     NODE_COMPILE_CACHE: undefined,
   };

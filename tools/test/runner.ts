@@ -6,7 +6,7 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
-import { build } from '../release/build.ts';
+import { ensureBuilt } from '../bootstrap/program.mjs';
 import { withTestClients } from './clients.ts';
 
 /** The timeout per test, far longer than any working test takes. */
@@ -66,10 +66,12 @@ await main(async () => {
     ...args.filter((arg) => arg.startsWith('--') && !TIERS.includes(arg)),
   ];
   if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
+  // Some system tests run bin/lockholm, and should not wait for its build.
+  if (name === 'system') await ensureBuilt('clone');
   const cache = inRoot('test', '.cache');
   mkdirSync(cache, { recursive: true });
   const env = {
-    TESTED_PROGRAM: await build(inRoot('dist.test'), inRoot('test', 'support', 'check-bounds.ts')),
+    TESTED_PROGRAM: await ensureBuilt('test'),
     TEST_RESULTS: join(cache, `results-${name}.tsv`),
     TEST_NOTE: note,
   };

@@ -5,8 +5,9 @@ import { readFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { cloneProgram } from '../bootstrap/program.mjs';
 
-const main = join(import.meta.dirname, '..', '..', 'src', 'main.ts');
+const main = await cloneProgram();
 const HEALTHY_WITHIN_MS = 60_000;
 const POLL_MS = 20;
 

@@ -37,7 +37,7 @@ const rootKeyOf = (seal: string): Buffer => openByFile(loadSeal(seal).seal).root
 
 function createFolder(): string {
   const folder = mkdtempSync(join(parent, 'a'));
-  for (const name of ['data', 'seal', 'tmp', 'bin', 'src', 'libexec']) mkdirSync(join(folder, name), 0o700);
+  for (const name of ['data', 'seal', 'tmp', 'bin', 'dist', 'libexec']) mkdirSync(join(folder, name), 0o700);
   return folder;
 }
 
@@ -48,7 +48,7 @@ function install(folder: string, cures: Cures): string {
   const command = join(folder, 'bin/lockholm');
   writeFileSync(command, cures === 'on' ? script : uncured, { mode: 0o700 });
   symlinkSync(process.execPath, join(folder, 'libexec/node'));
-  symlinkSync(join(import.meta.dirname, 'hostile/supervisor.ts'), join(folder, 'src/main.ts'));
+  symlinkSync(join(import.meta.dirname, 'hostile/supervisor.ts'), join(folder, 'dist/main.js'));
   return command;
 }
 

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
 
 const root = join(import.meta.dirname, '../../..');
-const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist', 'dist.test'];
+const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist'];
 
 test('the example service compiles, and passes the acceptance suite', () => {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'lockholm-new-service-'));
@@ -16,7 +16,7 @@ test('the example service compiles, and passes the acceptance suite', () => {
   for (const name of readdirSync(root))
     cpSync(join(root, name), inCopy(name), {
       recursive: true,
-      filter: (path) => !SKIPPED.includes(basename(path)),
+      filter: (path) => !SKIPPED.includes(basename(path)) && !basename(path).startsWith('dist.'),
     });
   // The sandbox of the engines refuses a symbolic link, and hard links need both folders on one disk.
   const modules = [join(root, 'node_modules'), copy.path];
