@@ -105,7 +105,13 @@ async function alternate(title: string, now: Subject, then: Subject, { rounds, s
 }
 
 /** Swaps the order in each pair, so that a machine that is slowing down favours neither build. */
-async function measurePairs<T>(title: string, rounds: number, now: T, then: T, measure: (build: T) => Promise<number>) {
+async function measurePairs<T>(
+  title: string,
+  rounds: number,
+  now: T,
+  then: T,
+  measure: (build: T) => Promise<number>,
+) {
   const ratios: number[] = [];
   for (let pair = 1; pair <= rounds; pair += 1) {
     logProgress(`${title}, pair ${pair} of ${rounds}`);

@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
-import { type Comparison, buildCommit, compareGroup, compareStarts, renderComparison } from './against.ts';
+import { buildCommit, type Comparison, compareGroup, compareStarts, renderComparison } from './against.ts';
 import { custody } from './groups/custody.ts';
 import { flood } from './groups/flood.ts';
 import type { Group } from './groups/group.ts';

@@ -88,8 +88,7 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
   // The backends of the earlier node exit during the start.
   const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) : 0);
   const args = postgres ? ['--store', postgres.url, '--seal', seal] : [];
-  const start = () =>
-    startProcess({ data, args, ...(checkout && { program: programIn(checkout) }) });
+  const start = () => startProcess({ data, args, ...(checkout && { program: programIn(checkout) }) });
 
   let server = await start();
   closing.defer(async () => void (await server.stop()));
@@ -122,10 +121,7 @@ mkdirSync(CACHE, { recursive: true, mode: 0o711 });
 if (statSync(CACHE).uid !== process.getuid?.()) throw new Error(`${CACHE} belongs to another user`);
 const earlier = options.against && (await buildCommit(options.against));
 const subjects: readonly Subject[] = earlier
-  ? [
-      { name: 'SQLite' },
-      { name: basename(earlier).slice(0, 15), checkout: earlier },
-    ]
+  ? [{ name: 'SQLite' }, { name: basename(earlier).slice(0, 15), checkout: earlier }]
   : [{ name: 'SQLite' }, { name: 'PostgreSQL' }];
 for (const subject of subjects) for (const keys of [1, Number(options.keys)]) await measure(subject, keys);
 console.error(`The keys stay in ${CACHE}. Delete it to create them again.`);

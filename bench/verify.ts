@@ -3,7 +3,7 @@
  * `lockholm audit verify`. Usage: npm run bench -- verify [ENTRIES]. Fails if a million entries need 30 s, or
  * if the command needs 300 MiB.
  */
-import { lockholmMain } from '../test/support/environment.ts';
+
 import { spawnSync } from 'node:child_process';
 import { HistoryFile } from '../src/server/log/history/history-file.ts';
 import { bundlesInFolder } from '../src/server/log/tree/bundle-store.ts';
@@ -15,6 +15,7 @@ import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
 import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../src/server/platform/database/rows.ts';
 import { ACCOUNT, REGION, startLoneNode } from '../test/server/operator/node.ts';
+import { lockholmMain } from '../test/support/environment.ts';
 
 const BATCH = 2000;
 const PUBLISH_EVERY = 25;

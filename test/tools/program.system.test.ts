@@ -89,7 +89,10 @@ test('old builds are removed, except that of a running server', async (t) => {
 });
 
 test('if a build is killed, the sources run, and the next command builds again', async () => {
-  clone.write('during-build', "fs.writeFileSync(folder + '/main.js', ''); process.kill(process.ppid, 'SIGKILL')");
+  clone.write(
+    'during-build',
+    "fs.writeFileSync(folder + '/main.js', ''); process.kill(process.ppid, 'SIGKILL')",
+  );
   const first = await lockholm();
   assert.deepEqual([first.word, first.isBundle], ['one', false]);
   assert.match(first.stderr, /runs from its sources, because the build failed/);
@@ -98,7 +101,8 @@ test('if a build is killed, the sources run, and the next command builds again',
 });
 
 test('a build is discarded if it saw an edit, even one that was undone', async () => {
-  const write = (word: string) => `fs.writeFileSync('src/main.ts', ${JSON.stringify(programThatPrints(word))})`;
+  const write = (word: string) =>
+    `fs.writeFileSync('src/main.ts', ${JSON.stringify(programThatPrints(word))})`;
   clone.write('during-build', `${write('two')}; copy(); ${write('one')}`);
   const { word, isBundle } = await lockholm();
   assert.deepEqual([word, isBundle, builds()], ['one', true, 2]);

@@ -96,7 +96,10 @@ function canBuild() {
   return statSync(root).uid === process.geteuid?.() && existsSync(inRoot('node_modules', 'rolldown'));
 }
 
-/** @param {Kind} kind */
+/**
+ * @param {Kind} kind
+ * @returns {Promise<string>}
+ */
 async function rebuild(kind) {
   if (process.stderr.isTTY) console.error('Building Lockholm from its sources ...');
   const node = existsSync(pinnedNode) ? pinnedNode : process.execPath;

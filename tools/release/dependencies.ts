@@ -23,7 +23,9 @@ const isBundlerPart = (path: string) => /node_modules\/@(?:rolldown|oxc-project)
 
 const lockedIn = (folder: string) =>
   Object.entries<Locked>(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
-    .filter(([path, { dev }]) => path !== '' && !dev && !isBundlerPart(path) && existsSync(inRoot(folder, path)))
+    .filter(
+      ([path, { dev }]) => path !== '' && !dev && !isBundlerPart(path) && existsSync(inRoot(folder, path)),
+    )
     .map(([path, locked]) => ({
       ...locked,
       path: `${folder}/${path}`,

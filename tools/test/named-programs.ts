@@ -1,6 +1,7 @@
 /** Chooses a program by its name, for `npm run bench` and `npm run soak`. */
-import { pinnedNode, run } from '../bootstrap/project.mjs';
+
 import { ensureBuilt } from '../bootstrap/program.mjs';
+import { pinnedNode, run } from '../bootstrap/project.mjs';
 
 export interface NamedProgram {
   /** A path from the clone's root. */

@@ -5,8 +5,8 @@ import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } fro
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
-import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 import { ensureBuilt } from '../bootstrap/program.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
 import { withTestClients } from './clients.ts';
 
 /** The timeout per test, far longer than any working test takes. */
