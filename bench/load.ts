@@ -1,4 +1,7 @@
-/** The HTTP load generator. It keeps one request in flight on each connection. */
+/**
+ * The HTTP load generator. It keeps one request in flight on each connection, as SDKs do. Requests are signed
+ * beforehand, because an SDK uses more processor time than the server, and would measure itself.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Answer } from './answer.ts';
 import { Connection, type Load, type RequestBytes } from './connection.ts';

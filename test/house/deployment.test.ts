@@ -1,4 +1,3 @@
-/** docs/internals/decisions/one-server-or-a-node.md gives the reason for each exception. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { codeOnly, read, sourceFiles } from './source.ts';
@@ -17,17 +16,23 @@ const QUESTION = new RegExp(
 /** Prefixes of paths in src/server/. */
 const MAY_ASK = [
   'front/main.ts',
+  // It refuses combinations of settings before there is a deployment.
   'settings/',
+  // It has the root key, so it must not load the front's code.
   'supervisor/',
+  // The report states that more machines hold the seal.
   'custody/',
   'operator/custody/',
+  // These list the nodes, and the certificates of the database.
   'operator/operations/get-status.ts',
   'operator/tls/trust-list.ts',
+  // Services cannot import the front. They see `Peers`, which a single server lacks.
   'services/ebs/operations/complete-snapshot.ts',
   'services/ebs/operations/put-snapshot-block.ts',
   'services/ec2/attachments.ts',
   'services/lockholm/index.ts',
   'services/s3/start.ts',
+  // Points record where they come from, and stops and holds differ.
   'backup/',
 ].map((prefix) => `src/server/${prefix}`);
 

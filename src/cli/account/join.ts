@@ -4,7 +4,7 @@
  * Anyone can encrypt a file to the tenant's recipient. An operator could thus deliver the keys of her own
  * account, or of her own server, and read what the tenant uploads. A signature of the server would not help,
  * because the tenant does not know the server yet. So the tenant gets a join code from a custodian, and no
- * profile is saved unless the file matches it: docs/internals/decisions/join-code.md.
+ * profile is saved unless the file matches it: docs/internals/formats/join-file.md#the-join-code.
  */
 
 import { writeFile } from 'node:fs/promises';

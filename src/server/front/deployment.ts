@@ -4,7 +4,9 @@
  * main.ts chooses once between single-server.ts and node.ts. The rest of the front calls this interface, and
  * does not ask which it is. The interface unfolds with the start, so that no method can be called before what
  * it needs exists: a `Deployment` opens an `OpenDatabase`, and joining that gives a `Membership`.
- * See docs/internals/decisions/one-server-or-a-node.md.
+ *
+ * A single server is not a cluster of one, which would pay for heartbeats, an election and a read of the
+ * change feed in each call. test/house/deployment.test.ts lists the code that may still ask.
  */
 
 import type { HostClient } from '../../keys/hsm-host/client.ts';

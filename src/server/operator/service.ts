@@ -1,7 +1,7 @@
 /**
  * The service behind the operator's socket. Its calls go through the same pipeline as all others, by a caller
- * of type Operator, and are journalled under OPERATOR_ACCOUNT. Why it is a part of its own:
- * docs/internals/decisions/subsystems.md#the-operators-service.
+ * of type Operator, and are journalled under OPERATOR_ACCOUNT. A second way to change accounts would bypass
+ * validation and the journal.
  */
 
 import type { Operation, Service } from '../../base/aws/call.ts';

@@ -1,6 +1,6 @@
 /**
- * Locates the operator's socket, for the server that creates it and the commands that connect to it:
- * docs/internals/decisions/subsystems.md#the-operators-service. Only the server's user and root may open it.
+ * Locates the operator's socket, for the server that creates it and the commands that connect to it. Only
+ * the server's user and root may open it, whereas every user and browser of the machine could reach a port.
  */
 import { hash } from 'node:crypto';
 import { lstatSync, mkdirSync, type Stats, statSync } from 'node:fs';

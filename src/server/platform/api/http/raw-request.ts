@@ -1,7 +1,8 @@
 /**
  * Parses a request that arrived in a single chunk, as nearly all AWS JSON calls do, at a fraction of the cost
- * of node:http (docs/internals/decisions/whole-requests.md). It accepts only the simplest form of HTTP/1.1
- * (RFC 9112). It never rejects a request: anything else is left to node:http.
+ * of node:http. It accepts only the simplest form of HTTP/1.1 (RFC 9112), because chunked bodies, upgrades
+ * and timeouts are where HTTP servers have had vulnerabilities. It never rejects a request: anything else is
+ * left to node:http, so the two cannot disagree about what a request is.
  */
 import { HttpHead } from '../../../../base/net/http-head.ts';
 

@@ -1,11 +1,11 @@
 /**
  * Makes deleted bytes unrecoverable from the store's files. secure_delete alone does not: when SQLite moves a
  * cell to another page, the old place keeps a copy until it is used again. A vacuum rewrites every page, and
- * the truncating checkpoint takes the old ones out of the log
- * (docs/internals/decisions/erasing-by-vacuum.md).
+ * the truncating checkpoint takes the old ones out of the log. `VACUUM INTO` would need half the space, but
+ * a command that is reading the store would pair the old file with the new log.
  *
  * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the
- * store's worker keeps answering reads.
+ * store's worker keeps answering reads. Commits wait, and the disk needs space for two copies of the store.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
