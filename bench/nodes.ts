@@ -5,6 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../src/base/ids.ts';
@@ -16,6 +17,7 @@ import { credentialsIn } from './contenders/lockholm.ts';
 import type { LoadRequest } from './load-contract.ts';
 import { measureTurn, spanOf } from './measure.ts';
 import { type Credentials, s3Message, send, type Target, wireRequest } from './requests.ts';
+import { logProgress } from './workbench.ts';
 import { encryptsWith, makeKey, signedRequests } from './workload.ts';
 
 const {
@@ -77,36 +79,76 @@ function subject(servers: readonly TestServer[], credentials: Credentials, other
 
 const median = (values: readonly number[]) => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
-await using closing = new AsyncDisposableStack();
-const postgres = closing.adopt(await startPostgres({ fsync: 'on', shared_buffers: '128MB' }), (open) =>
-  open.destroy(),
-);
-const postmaster = Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
-const store = closing.adopt(await startLockholmStore(), (open) => open.stop());
-const withBucket = (prefix = store.newPrefix()) => ({
-  args: ['--objects', prefix.url, ...bucketFlags('objects', prefix)],
-});
-const single = closing.adopt(await startServer(withBucket()), async (open) => void (await open.stop()));
-const onSqlite = subject([single], credentialsIn(single.data), []);
-for (const count of counts) {
-  const url = await postgres.createDatabase();
-  await using running = new AsyncDisposableStack();
-  const { nodes, credentials } = running.adopt(await startNodes(url, count, withBucket()), (open) =>
-    open.stop(),
+/** What the run is doing. With the defaults, each count takes over four minutes. */
+let step = '';
+function beginStep(text: string): void {
+  step = text;
+  logProgress(text);
+}
+const closing = new AsyncDisposableStack();
+
+async function compare(): Promise<void> {
+  beginStep('Starting PostgreSQL, the bucket and the single server');
+  const postgres = closing.adopt(await startPostgres({ fsync: 'on', shared_buffers: '128MB' }), (open) =>
+    open.destroy(),
   );
-  const onNodes = subject(nodes, credentials, [postmaster]);
-  for (const operation of OPERATIONS.split(',')) {
-    const turns: (readonly [number, number])[] = [];
-    for (let round = 0; round <= Number(ROUNDS); round += 1)
-      turns.push([await onSqlite(operation), await onNodes(operation)]);
-    // The first round only warms up.
-    turns.shift();
-    const sqlite = median(turns.map(([us]) => us));
-    const shared = median(turns.map(([, us]) => us));
-    const [journal] = await sql<{ bytes: number }>(url, JOURNAL_BYTES);
-    console.log(
-      `${operation} on ${count} node(s): ${shared.toFixed(0)} µs of CPU for each call, ${(shared / sqlite).toFixed(2)} times ` +
-        `SQLite's ${sqlite.toFixed(0)} µs; so far ${journal?.bytes.toFixed(0)} bytes of audit log for each entry`,
+  const postmaster = Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
+  const store = closing.adopt(await startLockholmStore(), (open) => open.stop());
+  const withBucket = (prefix = store.newPrefix()) => ({
+    args: ['--objects', prefix.url, ...bucketFlags('objects', prefix)],
+  });
+  const single = closing.adopt(await startServer(withBucket()), async (open) => void (await open.stop()));
+  const onSqlite = subject([single], credentialsIn(single.data), []);
+  for (const count of counts) {
+    beginStep(`Starting ${count} node(s)`);
+    const url = await postgres.createDatabase();
+    const running = closing.use(new AsyncDisposableStack());
+    const { nodes, credentials } = running.adopt(await startNodes(url, count, withBucket()), (open) =>
+      open.stop(),
     );
+    const onNodes = subject(nodes, credentials, [postmaster]);
+    for (const operation of OPERATIONS.split(',')) {
+      const title = `${operation} on ${count} node(s)`;
+      const { sqlite, shared } = await alternate(
+        title,
+        () => onSqlite(operation),
+        () => onNodes(operation),
+      );
+      const [journal] = await sql<{ bytes: number }>(url, JOURNAL_BYTES);
+      console.log(
+        `${title}: ${shared.toFixed(0)} µs of CPU for each call, ${(shared / sqlite).toFixed(2)} times ` +
+          `SQLite's ${sqlite.toFixed(0)} µs; so far ${journal?.bytes.toFixed(0)} bytes of audit log for each entry`,
+      );
+    }
+    beginStep(`Stopping ${count} node(s)`);
+    await running.disposeAsync();
   }
 }
+
+/** Returns the median of each subject's turns. */
+async function alternate(title: string, onSqlite: () => Promise<number>, onNodes: () => Promise<number>) {
+  const turns: (readonly [number, number])[] = [];
+  for (let round = 0; round <= Number(ROUNDS); round += 1) {
+    beginStep(`${title}, ${round === 0 ? 'warm-up' : `round ${round} of ${ROUNDS}`}`);
+    turns.push([await onSqlite(), await onNodes()]);
+  }
+  turns.shift();
+  return { sqlite: median(turns.map(([us]) => us)), shared: median(turns.map(([, us]) => us)) };
+}
+
+const signalled = Promise.race(
+  ['SIGHUP', 'SIGINT', 'SIGTERM'].map(async (signal) => {
+    await once(process, signal);
+    throw new Error(`it received ${signal}`);
+  }),
+);
+try {
+  await Promise.race([compare(), signalled]);
+} catch (error) {
+  // The reason comes first, because stopping the servers can hang too.
+  console.error(`The benchmark did not finish. Its last step: ${step}. The reason:`, error);
+  process.exitCode = 1;
+}
+await closing.disposeAsync();
+// After a signal, a turn may still be running.
+process.exit();

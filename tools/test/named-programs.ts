@@ -16,6 +16,9 @@ export interface NamedProgram {
 
 export type NamedPrograms = Readonly<Record<string, NamedProgram>>;
 
+/** The exit code after signal n is this plus n. */
+const SIGNAL_CODES = 128;
+
 export function listNames(script: string, programs: NamedPrograms): string {
   const lines = Object.entries(programs).map(([name, { about }]) => `  ${name.padEnd(10)} ${about}`);
   return `npm run ${script} -- NAME [arguments]\n\n${lines.join('\n')}`;
@@ -42,5 +45,9 @@ export async function runNamed(
     // An installed server has no such cache, so it would flatter the measured starts.
     NODE_COMPILE_CACHE: undefined,
   };
-  return (await run(pinnedNode, [program.file, ...args], { env })).code;
+  const { code } = await run(pinnedNode, [program.file, ...args], { env });
+  // A program that is killed, for example when memory runs out, cannot report that itself.
+  if (code >= SIGNAL_CODES)
+    console.error(`${program.file} did not finish: a signal ended it (exit code ${code}).`);
+  return code;
 }

@@ -49,6 +49,8 @@ export class FrameSocket {
   #count = 0;
   #shrinking: NodeJS.Timeout | undefined;
   #scheduled = false;
+  /** Set while a chunk is parsed. A flush follows that, so none is scheduled. */
+  #isReceiving = false;
   #paused = false;
   #held = false;
   #closed = false;
@@ -81,7 +83,7 @@ export class FrameSocket {
     const size = writeFrame(this.#writer, id, code, body);
     this.#count += 1;
     if (this.#count === this.#options.early) this.flush();
-    if (!this.#scheduled) {
+    if (!this.#scheduled && !this.#isReceiving) {
       this.#scheduled = true;
       setImmediate(() => {
         this.#scheduled = false;
@@ -144,10 +146,13 @@ export class FrameSocket {
   #receive(parser: FrameParser, chunk: Buffer): void {
     if (this.#closed) return;
     try {
+      this.#isReceiving = true;
       parser.push(chunk);
     } catch (error) {
       this.close(error instanceof Error ? error : new Error(String(error)));
       return;
+    } finally {
+      this.#isReceiving = false;
     }
     // Replies to the frames of this chunk are sent at once.
     this.flush();

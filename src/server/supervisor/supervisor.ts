@@ -47,6 +47,8 @@ const FRONT_FLAGS = [
   '--max-semi-space-size=32',
   // Few new objects survive, so helper threads would spend more time waiting for each other than collecting.
   '--no-parallel-scavenge',
+  // Otherwise V8 allocates some objects of a call in the old generation, where they keep the call alive.
+  '--no-allocation-site-pretenuring',
 ];
 
 /** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */

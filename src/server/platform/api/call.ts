@@ -1,7 +1,7 @@
 /** The state of one call in the pipeline. */
 
-import { randomUUID } from 'node:crypto';
 import type { Call, Caller, CallRecord, Signature } from '../../../base/aws/call.ts';
+import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { AccountId, Region } from '../../../base/ids.ts';
 import { StepBudget } from '../../../base/scheduling/step-budget.ts';
 import { isConflict } from '../database/conflict.ts';
@@ -54,7 +54,7 @@ const budgetOf = ({ type }: Caller): StepBudget =>
 export class PipelineCall implements Call<RowsChange> {
   readonly bound: BoundOperation;
   readonly requestId: string;
-  readonly eventId: string = randomUUID();
+  readonly eventId: string = newUuid();
   readonly time: number;
   readonly service: string;
   readonly operation: string;

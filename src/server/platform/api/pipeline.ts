@@ -181,7 +181,7 @@ export class Pipeline {
       call.input = input;
       const checking = this.#parts.beforeResolve?.(call);
       if (checking !== undefined) await checking;
-      const output = await this.#retryConflicts(call, () => this.#run(call, input));
+      const output = await this.#runWithRetries(call, input);
       answer = source.encode(output);
       event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
     } catch (error) {
@@ -250,28 +250,35 @@ export class Pipeline {
     return isAdmitted;
   }
 
+  /** Most calls succeed at once, and so do not pay for the promises of a retry. */
+  async #runWithRetries(call: PipelineCall, input: Fields): Promise<unknown> {
+    const first = this.#run(call, input);
+    try {
+      return await first;
+    } catch {
+      return await this.#retryConflicts(call, input, first);
+    } finally {
+      if (call.held !== undefined) this.#queues.release(call.held);
+    }
+  }
+
   /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
-  async #retryConflicts(call: PipelineCall, attempt: () => Promise<unknown>): Promise<unknown> {
+  #retryConflicts(call: PipelineCall, input: Fields, first: Promise<unknown>): Promise<unknown> {
     let runs = 0;
     const run = async (): Promise<unknown> => {
       for (;;) {
-        if (runs++ > 0) {
+        try {
+          if (runs++ === 0) return await first;
           // The conflict evicted only the rows of the commit. The other node may have changed more.
           await this.catchUp();
           call.restart();
-        }
-        try {
-          return await attempt();
+          return await this.#run(call, input);
         } catch (error) {
           if (!(error instanceof Waited)) throw error;
         }
       }
     };
-    try {
-      return await retryConflicts(run, () => call.repeatable);
-    } finally {
-      if (call.held !== undefined) this.#queues.release(call.held);
-    }
+    return retryConflicts(run, () => call.repeatable);
   }
 
   #callOf(

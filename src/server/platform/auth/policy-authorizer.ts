@@ -12,7 +12,7 @@ import type {
   Target,
 } from '../../../base/aws/call.ts';
 import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
-import { LruCache, MIB } from '../../../base/lru-cache.ts';
+import { LruCache, MIB, memoize } from '../../../base/lru-cache.ts';
 import { BudgetExceeded } from '../../../base/scheduling/step-budget.ts';
 import type { AccessRequest, CompiledPolicy } from '../../../policy/compile.ts';
 import { compiledSize } from '../../../policy/compiled-size.ts';
@@ -36,6 +36,8 @@ import { requestContext, ValueIsPending } from './request-context.ts';
  */
 const MAX_ALLOWANCES = 16;
 const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
+
+const lowerCaseAction = memoize(MIB, lowerCase);
 
 type ResourceAttachment = 'key' | 'trust' | 'resource';
 
@@ -79,7 +81,7 @@ export class PolicyAuthorizer implements Authorizer {
   ): void | Promise<void> {
     const request: AccessRequest = {
       principal: this.#principalOf(call.caller),
-      action: lowerCase(target.action),
+      action: lowerCaseAction(target.action),
       resource: target.resource,
       context: requestContext(call, target, permissions.tags, loadedValues),
       budget: call.budget,

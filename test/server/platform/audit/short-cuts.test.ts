@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { syncsOnWrite } from '../../../../src/base/files/durable-file.ts';
+import { MIB } from '../../../../src/base/lru-cache.ts';
 import { PreallocatedFile } from '../../../../src/server/platform/audit/journal/local/preallocated-file.ts';
 import { SentBatches } from '../../../../src/server/platform/audit/journal/sent-batches.ts';
+import type { LogBatch } from '../../../../src/server/platform/database/contract.ts';
 
 test('a batch from the database counts as the node’s own only with the same bytes and MAC', (t) => {
   t.mock.method(performance, 'now', () => 0);
@@ -59,4 +61,21 @@ test('a node remembers all its batches until the leader should have numbered the
     own.map(({ time, data }) => sent.recognise(batch(time)).data === data),
     [false, true, true],
   );
+});
+
+test('a node remembers at most 32 MiB of events, however well they compress', (t) => {
+  const now = t.mock.method(performance, 'now', () => 0);
+  const batch = (name: string) => ({ data: Buffer.from('x'), mac: Buffer.from(name), rawBytes: 12 * MIB });
+  const sent = new SentBatches();
+  const send = (...names: string[]) => {
+    sent.recognise(batch('another node’s'));
+    const own = names.map(batch);
+    for (const each of own) sent.add(each);
+    return own;
+  };
+  const isOwn = ({ data, mac }: LogBatch) => sent.recognise({ data: Buffer.from(data), mac }).data === data;
+  assert.deepEqual(send('a', 'b', 'c').map(isOwn), [true, true, false]);
+  send('d', 'e');
+  now.mock.mockImplementation(() => 2000);
+  assert.deepEqual(send('f', 'g').map(isOwn), [true, true], 'numbered and expired batches no longer count');
 });

@@ -119,3 +119,11 @@ test('the marker of the format page is read and written exactly', () => {
   assert.equal(encodeMarker(parseMarker(vector)).toString(), vector);
   assert.equal(parseMarker(vector.replace('1', '2')).owner, '');
 });
+
+test('uploads that begin together share commits of a bounded size, and each waits for its row', async (t) => {
+  const commit = t.mock.method(rows, 'commit');
+  const adoptions = Array.from({ length: 600 }, async () => content.adopt(await upload()));
+  assert.equal((await Promise.all(adoptions)).length, 600);
+  const sizes = commit.mock.calls.map(({ arguments: [change] }) => JSON.stringify(change.put).length);
+  assert.ok(sizes.length < 10 && Math.max(...sizes) < 64 * 1024, `commits of ${sizes} bytes`);
+});

@@ -7,7 +7,7 @@
  * node:http at the first request that needs more, such as a streamed body. On both paths, the first protocol
  * that recognises a request routes it, and the pipeline's reply is written back.
  */
-import { randomUUID } from 'node:crypto';
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import {
   createServer as createSocketServer,
@@ -17,6 +17,7 @@ import {
 } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
+import { newUuid } from '../../../../base/crypto/random-uuid.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import { bodyTooLarge, tooManyBodies, toServiceError } from '../errors.ts';
@@ -62,7 +63,7 @@ import { formatRawAnswer } from './raw-answer.ts';
 import type { RawConnection } from './raw-connection.ts';
 import { RawConnections } from './raw-connections.ts';
 import type { RawRequest } from './raw-request.ts';
-import { BodyMemory, discardRest, readBody } from './read-body.ts';
+import { BodyMemory, chunksOf, discardRest, readBody } from './read-body.ts';
 import { releaseWhenSent, sendStream } from './send-stream.ts';
 
 export type { ListenerLimits, ListenerOptions };
@@ -200,7 +201,7 @@ export class HttpListener {
     if (body.length > route.bodyLimit) return false;
     const named = routeTo(route, body);
     if (named instanceof ServiceError || named.opening || named.encodeListing) return false;
-    const to = { head, requestId: randomUUID() };
+    const to = { head, requestId: newUuid() };
     const { socket } = connection;
     this.#dispatch(bufferedRequest(to, protocol, named, body), socket, (reply) => {
       const last = this.#draining || !this.#admission.isKept(socket);
@@ -221,7 +222,7 @@ export class HttpListener {
     const timer = setTimeout(() => answerMalformed(timedOut, socket), this.#limits.requestMs).unref();
     request.once('end', () => clearTimeout(timer));
     for (const [name, value] of this.#options.headers?.() ?? []) response.setHeader(name, value);
-    const exchange = { head, requestId: randomUUID(), request, response, waits, timer };
+    const exchange = { head, requestId: newUuid(), request, response, waits, timer };
     if (request.httpVersion === '1.1' && head.get('host') === undefined) {
       this.#options.pipeline.refused.add('MalformedHttp');
       this.#answer(exchange, withoutHost);
@@ -292,15 +293,13 @@ export class HttpListener {
       request.once('end', () => {
         if (!response.headersSent) request.socket.setTimeout(0);
       });
-      // Keep the socket open if the operation stops reading, so that it can still respond.
-      const chunks = request.iterator({ destroyOnReturn: false });
-      const continued = {
+      const chunks = {
         [Symbol.asyncIterator]: () => {
-          response.writeContinue();
-          return chunks;
+          if (waits) response.writeContinue();
+          return chunksOf(request);
         },
       };
-      return route.body(exchange.head, waits ? continued : chunks);
+      return route.body(exchange.head, chunks);
     } catch (error) {
       this.#refuse(exchange, protocol, toServiceError(error, route.bound.faults));
       return undefined;

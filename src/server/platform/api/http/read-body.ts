@@ -114,3 +114,18 @@ export function discardRest(request: IncomingMessage, limits: ListenerLimits): v
   });
   request.once('end', () => clearTimeout(timer)).resume();
 }
+
+/**
+ * Iterates over a streamed body. The socket stays open if the reader stops early, so that it can still
+ * respond. A small body has usually arrived by now, and Node's iterator would cost more than reading it.
+ */
+export function chunksOf(request: IncomingMessage): AsyncIterator<Buffer> {
+  const hasArrived = request.complete && !request.destroyed;
+  return hasArrived ? bufferedChunks(request) : request.iterator({ destroyOnReturn: false });
+}
+
+async function* bufferedChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
+  for (let chunk = request.read(); chunk !== null; chunk = request.read()) yield chunk;
+  // The client has disconnected between two chunks.
+  if (request.errored !== null) throw request.errored;
+}

@@ -8,19 +8,14 @@ import { messageOf } from '../../../../base/errors.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import { isConflict } from '../../database/conflict.ts';
-import {
-  eventsOf,
-  type LogBatch,
-  type RowRef,
-  type Store,
-  type StoreChange,
-} from '../../database/contract.ts';
+import { eventsOf, type RowRef, type Store, type StoreChange } from '../../database/contract.ts';
 import { type EncodedEvent, JournalError } from '../contract.ts';
 import { batchMac, writerKeys } from './batch-mac.ts';
 import { CommitDelay } from './commit-delay.ts';
 import { checkEventSize, encodeBatch, type Head, type LogRecord, recordSize } from './format.ts';
 import type { LogParts } from './head.ts';
 import type { OwnBatches } from './numbering.ts';
+import type { NewBatch } from './store.ts';
 import { Writer } from './writers.ts';
 
 /** Later calls go into the next batch. The events of one call are never split. */
@@ -118,7 +113,7 @@ export class Appender {
     this.#work = undefined;
   }
 
-  async #write<T>(events: readonly LogRecord[], send: (batch: LogBatch) => Promise<T>): Promise<T> {
+  async #write<T>(events: readonly LogRecord[], send: (batch: NewBatch) => Promise<T>): Promise<T> {
     const { id, size } = this.#head();
     if (this.writer.isIdle) this.writer = new Writer();
     const { writer } = this;
@@ -130,7 +125,7 @@ export class Appender {
       const mac = batchMac(writer.name, writer.key, data);
       this.own.set(data, decoded);
       isSent = true;
-      const result = await send({ data, mac });
+      const result = await send({ data, mac, rawBytes: decoded.bytes });
       writer.settle(header.number, 'stored');
       this.failure = undefined;
       for (const listener of this.listeners) listener();

@@ -19,6 +19,7 @@ import {
   type HeaderRow,
   type HeadRow,
   type JournalStore,
+  type NewBatch,
   type StoreExtension,
 } from './store.ts';
 
@@ -146,13 +147,13 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   }
 
   /** The pool repeats a statement whose answer was lost. Numbering drops the second copy. */
-  async append({ data, mac }: LogBatch, fence?: RowRef) {
+  async append(batch: NewBatch, fence?: RowRef) {
     const { database, gate } = this.#rows;
-    this.#sent.add({ data, mac });
-    await database.query(APPEND, () => [data, mac, fence?.table, fence?.id, gate.opening]);
+    this.#sent.add(batch);
+    await database.query(APPEND, () => [batch.data, batch.mac, fence?.table, fence?.id, gate.opening]);
   }
 
-  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+  commit<T>(batch: NewBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
     this.#sent.add(batch);
     return send(batch);
   }

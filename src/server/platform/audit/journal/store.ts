@@ -14,6 +14,12 @@ export const BLOCK_PAGE = { blocks: 128, bytes: MIB } as const;
 /** Both bounds are inclusive. A batch that was stored before another was sent has the lower id. */
 export type BatchRange = readonly [oldest: bigint, newest: bigint];
 
+/** A batch that this process has encoded. */
+export interface NewBatch extends LogBatch {
+  /** Its size before compression. Its events stay in memory as long as `data` does. Default: that of `data`. */
+  readonly rawBytes?: number;
+}
+
 export interface WaitingBatch extends LogBatch {
   readonly id: bigint;
 }
@@ -112,9 +118,9 @@ export interface JournalStore extends BatchSource, BlockSource {
    * Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT
    * overlap.
    */
-  append(batch: LogBatch, fence?: RowRef): Promise<void>;
+  append(batch: NewBatch, fence?: RowRef): Promise<void>;
   /** Calls `send` at once, which MUST commit the batch that it is given as `StoreChange.batch`. */
-  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
+  commit<T>(batch: NewBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
   /**
    * Applies an extension atomically and durably. Returns false if the head had changed, or the answer was
    * lost.

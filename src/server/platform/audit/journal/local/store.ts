@@ -186,8 +186,8 @@ class LocalStore implements JournalStore {
     return this.#spool.append(++this.#lastId, batch);
   }
 
-  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
-    return this.#committed.commit({ ...batch, id: ++this.#lastId }, send);
+  commit<T>({ data, mac }: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    return this.#committed.commit({ data, mac, id: ++this.#lastId }, send);
   }
 
   extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension): Promise<boolean> {

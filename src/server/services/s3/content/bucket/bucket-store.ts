@@ -41,6 +41,8 @@ export const unusedContentTable = defineTable<UnusedContent>({
 });
 
 const GENERATIONS_PER_ROW = 250;
+/** The row of an upload has a fixed size, so a shared commit stays below 64 KiB. */
+const UPLOADS_PER_COMMIT = 250;
 const DELETIONS_AT_ONCE = 8;
 
 export function bucketStore(
@@ -53,7 +55,10 @@ export function bucketStore(
     unusedContentTable.insert(id, { generations, since: clock.now() });
   // Uploads that begin at about the same time share the commit of their rows.
   const beginning: RowsChange[] = [];
-  const commitBeginning = coalesceRuns(() => rows.commit(joinChanges(beginning.splice(0))));
+  const commitBeginning = coalesceRuns(async () => {
+    for (const group of inGroups(beginning.splice(0), UPLOADS_PER_COMMIT))
+      await rows.commit(joinChanges(group));
+  });
   const begin = (generation: string): Promise<void> => {
     beginning.push(unused(generation, [generation]));
     return commitBeginning();

@@ -1,0 +1,31 @@
+/**
+ * Generates the ids of requests and events. Node's `randomUUID` returns a tree of twenty joined strings, which
+ * V8 copies at its first use, and an id is used at once.
+ */
+import { randomFillSync } from 'node:crypto';
+
+const UUID_SIZE = 16;
+const DIGITS = Buffer.from('0123456789abcdef');
+/** Where the two digits of each byte are in the text. */
+const PLACES = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+
+const text = Buffer.alloc(36, '-');
+const random = Buffer.alloc(256 * UUID_SIZE);
+let next = random.length;
+
+/** Returns a UUID of version 4 (RFC 9562, section 5.4). */
+export function newUuid(): string {
+  if (next === random.length) {
+    randomFillSync(random);
+    next = 0;
+  }
+  // These bits are the version and the variant.
+  random[next + 6] = ((random[next + 6] ?? 0) & 0x0f) | 0x40;
+  random[next + 8] = ((random[next + 8] ?? 0) & 0x3f) | 0x80;
+  for (const place of PLACES) {
+    const byte = random[next++] ?? 0;
+    text[place] = DIGITS[byte >> 4] ?? 0;
+    text[place + 1] = DIGITS[byte & 0x0f] ?? 0;
+  }
+  return text.toString('latin1');
+}
