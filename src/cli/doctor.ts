@@ -82,5 +82,5 @@ function showFindings(findings: readonly NamedFinding[], problems: number): void
   for (const { Level, Check, Detail, Command } of [...at('note'), ...at('accepted'), ...at('problem')])
     printLines(['', `${Level.toUpperCase()} ${Check}: ${Detail}`, `  ${Command}`]);
   const count = `${problems || 'No'} ${problems === 1 ? 'problem' : 'problems'}`;
-  print(`\n${count}. What only a person can check is in docs/operate/checklist.md.`);
+  print(`\n${count}. What only a person can check is in docs/operate/production.md#checklist.`);
 }

@@ -11,7 +11,7 @@ import { partiesNeededBy } from './table.ts';
 export interface Step {
   /** An atom, such as `has(m)`. */
   readonly conclusion: string;
-  /** The rule's number in docs/reference/custody.md, or 0 for a definition or the question itself. */
+  /** The rule's number in docs/internals/custody-model.md, or 0 for a definition or the question itself. */
   readonly rule: number;
   readonly facts: readonly Fact[];
   readonly because: readonly Step[];

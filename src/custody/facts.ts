@@ -8,7 +8,7 @@
  * each kind of fact. The TypeScript types below and the JSON schema in facts-file.ts are derived from it.
  *
  * The short names, such as `mem`, `came` and `ever`, appear in facts files and signed reports, so they cannot
- * change. docs/reference/custody.md explains each fact in full.
+ * change.
  */
 
 type Field =

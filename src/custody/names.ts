@@ -1,5 +1,5 @@
 /**
- * The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md,
+ * The names of the system's parts in facts. Declarations use them too (docs/reference/declared-facts.md,
  * "Names").
  */
 

@@ -1,5 +1,5 @@
 /**
- * The worked cases, each cell exactly. docs/internals/decisions/custody-truths.md says where an attempt
+ * The worked cases, each cell exactly. docs/internals/custody-model.md says where an attempt
  * corrected one.
  */
 import assert from 'node:assert/strict';

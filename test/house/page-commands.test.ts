@@ -19,16 +19,17 @@ const findAll = (text: string, pattern: RegExp): string[] =>
 
 const settings = findAll(read('docs/reference/settings.md'), /^\| `([\w-]+)`/gm).map((name) => `--${name}`);
 
-/** The options of a command: its own, those of its groups, the common ones, and its settings. */
+/** The options of a command, including the common ones and the settings that it accepts. */
 function optionsOf(command: string): string[] {
-  const own = [...sections].flatMap(([name, text]) => (`${command} `.startsWith(`${name} `) ? [text] : []));
-  const sets = findAll(own.join('\n'), /\[(\w+)\]\(#\w+-options\)/g);
-  const common = sets.map((name) => sections.get(`${name} options`));
-  const listed = findAll([...own, ...common].join('\n'), /^- `(?:-\w, )?(--[\w-]+)/gm);
+  const own = sections.get(command) ?? '';
+  const common = findAll(own, /\[(\w+)\]\(#\w+-options\)/g).map((name) => sections.get(`${name} options`));
+  // A command's notes may name the options of other commands, so only the lists count.
+  const lists = findAll([own, ...common].join('\n'), /^((?:Arguments|Options): .*|- `[^`]+`)/gm);
+  const listed = findAll(lists.join('\n'), /(--[\w-]+)/g);
   return ['--help', ...listed, ...(/^lockholm (?:serve|init)$/.test(command) ? settings : [])];
 }
 
-/** Whether a heading begins with these words. A group of one command has no heading of its own. */
+/** Whether a heading begins with these words. A group such as `hsm key` has no heading of its own. */
 const hasHeading = (start: string): boolean =>
   [...sections.keys()].some((name) => `${name} `.startsWith(start));
 

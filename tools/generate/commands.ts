@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Argument, type CommandUnknownOpts as Command, Help, type Option } from 'commander';
+import { type CommandUnknownOpts as Command, Help, type Option } from 'commander';
 import { assertDefined } from '../../src/base/ids.ts';
 import { settingRows } from '../../src/server/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
@@ -28,14 +28,16 @@ const sentence = (text: string): string =>
 /** Returns the item of a list that describes an option. */
 function optionItem(option: Option): string {
   const text = help.optionDescription(option).replace(/ \(default: (?:\[\]|false)\)/, '');
-  const required = option.mandatory && option.defaultValue === undefined ? ' (required)' : '';
-  return `- \`${option.flags}\`${required}: ${toMarkdown(text.replaceAll(') (', '; '))}`;
+  return `- \`${option.flags}\`: ${toMarkdown(text.replaceAll(') (', '; '))}`;
 }
 
-function argumentItem(argument: Argument): string {
-  const name = `${argument.name()}${argument.variadic ? '...' : ''}`;
-  const meaning = toMarkdown(help.argumentDescription(argument));
-  return `- \`${argument.required ? `<${name}>` : `[${name}]`}\`${meaning === '' ? '' : `: ${meaning}`}`;
+const optionName = (option: Option): string => `\`${option.long}\``;
+
+/** Returns the arguments and the required options of a command, as they are typed. */
+function usageOf(command: Command): string {
+  const required = command.options.filter((option) => option.mandatory && option.defaultValue === undefined);
+  const words = [command.usage().replace('[options]', ''), ...required.map(({ flags }) => flags)];
+  return words.join(' ').trim();
 }
 
 /** Returns a set of options that many commands have, as the command `example` defines them. */
@@ -45,20 +47,15 @@ function optionSet(title: string, example: string, names: readonly string[]) {
   return { title, items: names.map((name) => optionItem(assertDefined(find(name), `${example} --${name}`))) };
 }
 
+/** The guides send readers here for these commands' options. The others leave that to their `--help`. */
+const explained = ['lockholm init', 'lockholm custody aws', 'lockholm custody declare'];
+
 const commonSets = [
   optionSet('Server', 'status', ['data', 'config']),
   optionSet('Profile', 'console', ['profile', 'endpoint-url', 'region']),
   optionSet('Approval', 'policy reset', ['request', 'by', 'reason']),
   optionSet('Cluster', 'hsm info', ['key-store', 'hsm', 'cluster-id', 'trust-anchor', 'cluster-key']),
   optionSet('Login', 'hsm key list', ['user', 'password-file', 'with-unlock-code']),
-  optionSet('Bucket', 'backup verify', [
-    'backup-endpoint',
-    'backup-region',
-    'backup-ca',
-    'backup-credentials',
-  ]),
-  optionSet('Seal', 'backup verify', ['seal', 'seal-command', 'seal-pkcs11', 'share']),
-  optionSet('JSON', 'status', ['json']),
 ];
 
 /** Returns the text of `addHelpText`, which Commander offers only as part of the whole help. */
@@ -71,45 +68,38 @@ function notesOf(command: Command): string {
   return toMarkdown(written.join('').trim());
 }
 
-const isServe = (command: Command): boolean => nameOf(command) === 'lockholm serve';
+const argumentsOf = (command: Command): string =>
+  usageOf(command) === '' ? '' : `Arguments: \`${usageOf(command)}\``;
 
-/**
- * Returns what a command accepts: a link for each common set of options, and an item for each other option.
- * A group accepts what all of its commands do.
- */
-function acceptedBy(command: Command): readonly string[] {
-  if (command.commands.length > 0) {
-    return command.commands.map(acceptedBy).reduce((all, one) => all.filter((each) => one.includes(each)));
+/** Lists the options of a command, with a link in place of each common set. */
+function optionsOf(command: Command): string {
+  const isServe = nameOf(command) === 'lockholm serve';
+  const isSetting = (option: Option) => isServe && settingRows.some(({ key }) => key === option.name());
+  const listed = command.options.filter((option) => !option.hidden && !isSetting(option));
+  const sets = commonSets.filter(({ items }) => items.every((item) => listed.map(optionItem).includes(item)));
+  const own = listed.filter((option) => !sets.some(({ items }) => items.includes(optionItem(option))));
+  const links = sets.map(({ title }) => link(title, `${title} options`));
+  if (explained.includes(nameOf(command))) {
+    return [...own.map(optionItem), ...links.map((each) => `- ${each} options`)].join('\n');
   }
-  const isSetting = (option: Option) =>
-    isServe(command) && settingRows.some(({ key }) => key === option.name());
-  const listed = command.options.filter((option) => !option.hidden && !isSetting(option)).map(optionItem);
-  const sets = commonSets.filter(({ items }) => items.every((item) => listed.includes(item)));
-  return [
-    ...listed.filter((item) => !sets.some(({ items }) => items.includes(item))),
-    ...sets.map(({ title }) => link(title, `${title} options`)),
-  ];
+  const optional = own.filter(({ flags }) => !usageOf(command).includes(flags));
+  const names = [...optional.map(optionName), ...links, ...(isServe ? ['[the settings](settings.md)'] : [])];
+  return names.length === 0 ? '' : `Options: ${names.join(', ')}.`;
 }
 
-/** Describes a command or a group, without the options that the groups above it have listed already. */
-function describe(command: Command, inherited: readonly string[] = []): string {
-  const [first, second] = command.commands;
-  if (first !== undefined && second === undefined) return describe(first, inherited);
-  const accepted = acceptedBy(command);
-  const own = accepted.filter((each) => !inherited.includes(each));
-  const items = own.filter((each) => each.startsWith('- '));
-  const sets = own.filter((each) => !items.includes(each));
+/** Describes a command under its heading, or a group with all of its commands. */
+function describe(command: Command): string {
+  const isGroup = command.commands.length > 0;
+  // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it
+  // does.
+  const isMechanism = /^lockholm hsm \w+ (?:wrap|unwrap|sign|verify) /.test(nameOf(command));
+  const purpose = [...(isMechanism && command.parent ? [command.parent] : []), command];
   return paragraphs([
     `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
-    sentence(command.description()),
-    [
-      ...command.registeredArguments.map(argumentItem),
-      ...items,
-      ...(sets.length > 0 ? [`- ${sets.join(', ')} options`] : []),
-    ].join('\n'),
-    isServe(command) ? 'Its other options are the [settings](settings.md).' : '',
-    first === undefined ? notesOf(command) : '',
-    ...command.commands.map((each) => describe(each, accepted)),
+    purpose.map((each) => sentence(each.description())).join(' '),
+    ...(isGroup
+      ? leavesOf(command).map(describe)
+      : [argumentsOf(command), optionsOf(command), notesOf(command)]),
   ]);
 }
 
@@ -127,7 +117,7 @@ const body = paragraphs([
   ...[...byHeading].map(([heading, commands]) => overview(heading, commands)),
   '## Common options',
   ...commonSets.flatMap(({ title, items }) => [`### ${title} options`, items.join('\n')]),
-  ...program.commands.map((command) => describe(command)),
+  ...program.commands.map(describe),
 ]);
 
 writeFileSync(
@@ -135,11 +125,10 @@ writeFileSync(
   `<!-- Generated by tools/generate/commands.ts. Do not edit. -->
 # Commands
 
-This page has the \`--help\` of every \`lockholm\` command. Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it
-fails, and 2 if its arguments are wrong. With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints its stack.
+This page lists every \`lockholm\` command with its arguments and options. **A command's \`--help\` explains each option,** with its default and its limits.
 
-Options that all commands of a group accept are listed once, under that group. So \`lockholm hsm key wrap rsa-aes\` also takes the options
-of \`lockholm hsm key wrap\` and \`lockholm hsm key\`.
+Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it fails, and 2 if its arguments are wrong.
+With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints its stack.
 
 ${body}
 `,

@@ -29,7 +29,7 @@ export const pass = atom('pass');
 /** The coalition controls the process from its next start. */
 export const next = atom('next');
 
-/** The numbers that the rules have in docs/reference/custody.md. */
+/** The numbers that the rules have in docs/internals/custody-model.md. */
 export const ruleNumbers = {
   rootControlsHost: 1,
   providerControlsHost: 2,

@@ -1,4 +1,4 @@
-/** The complete set of rules. docs/reference/custody.md explains each of them. */
+/** The complete set of rules. docs/internals/custody-model.md explains each of them. */
 import type { Clause, World } from './clause.ts';
 import {
   clearCopyRevealsSecret,

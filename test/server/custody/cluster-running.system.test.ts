@@ -1,7 +1,7 @@
 /**
  * Worked case 9 out of a running system: a cluster whose users have their keys there themselves, without a
  * key store. Its HSMs have the server's user, so on the operator's machine the service account reads their
- * memory: docs/internals/decisions/custody-truths.md.
+ * memory: docs/internals/custody-model.md.
  */
 import assert from 'node:assert/strict';
 import { constants, createSecretKey, generateKeyPairSync, privateDecrypt } from 'node:crypto';

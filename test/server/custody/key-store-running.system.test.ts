@@ -1,7 +1,7 @@
 /**
  * Worked cases of a custom key store out of a running system. Its HSMs have the server's user, so the service
  * account reads their memory, which the worked cases with users of their own do not have:
- * docs/internals/decisions/custody-truths.md.
+ * docs/internals/custody-model.md.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';

@@ -134,7 +134,7 @@ export function isInYourHsms(judged: Judged): boolean {
   return processes.length > 0 && processes.every(({ role, host }) => role === 'hsm' && isYours(judged, host));
 }
 
-/** The key is the part of a secret's name before its colon: docs/reference/custody.md, "Names". */
+/** The key is a secret's name up to its colon: docs/reference/declared-facts.md, "Names". */
 const secrets = new Map([
   ['seal', 'the seal'],
   ['domain-key', 'the domain key'],

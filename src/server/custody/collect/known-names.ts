@@ -1,4 +1,4 @@
-/** The names that declarations can refer to: docs/reference/custody.md, "Names". */
+/** The names that declarations can refer to: docs/reference/declared-facts.md, "Names". */
 
 import {
   accountAliases,

@@ -71,7 +71,7 @@ export function gainWords(atom: string): string {
   return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
 }
 
-/** The key is the part of a name before its colon: docs/reference/custody.md, "Names". */
+/** The key is the part of a name before its colon: docs/reference/declared-facts.md, "Names". */
 const things = new Map([
   ['front', 'the server’s front process'],
   ['engine', 'the server’s process that holds the keys'],
