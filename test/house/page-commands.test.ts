@@ -23,7 +23,9 @@ const settings = findAll(read('docs/reference/settings.md'), /^\| `([\w-]+)`/gm)
 function optionsOf(command: string): string[] {
   const own = sections.get(command) ?? '';
   const common = findAll(own, /\[(\w+)\]\(#\w+-options\)/g).map((name) => sections.get(`${name} options`));
-  const listed = findAll([own, ...common].join('\n'), /^\| `(?:-\w, )?(--[\w-]+)/gm);
+  // A command's notes may name the options of other commands, so only the lists count.
+  const lists = findAll([own, ...common].join('\n'), /^((?:Arguments|Options): .*|- `[^`]+`)/gm);
+  const listed = findAll(lists.join('\n'), /(--[\w-]+)/g);
   return ['--help', ...listed, ...(/^lockholm (?:serve|init)$/.test(command) ? settings : [])];
 }
 

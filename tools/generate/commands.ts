@@ -25,18 +25,30 @@ const paragraphs = (parts: readonly string[]): string => parts.filter((part) => 
 const sentence = (text: string): string =>
   toMarkdown(text.replace(/^./, (first) => first.toUpperCase()).replace(/[^.?]$/, '$&.'));
 
-function optionRow(option: Option): readonly string[] {
+/** Returns the item of a list that describes an option. */
+function optionItem(option: Option): string {
   const text = help.optionDescription(option).replace(/ \(default: (?:\[\]|false)\)/, '');
-  return [`\`${option.flags}\``, toMarkdown(text.replaceAll(') (', '; '))];
+  return `- \`${option.flags}\`: ${toMarkdown(text.replaceAll(') (', '; '))}`;
 }
-const isSame = (one: Option, other: Option): boolean => optionRow(one).join() === optionRow(other).join();
+
+const optionName = (option: Option): string => `\`${option.long}\``;
+
+/** Returns the arguments and the required options of a command, as they are typed. */
+function usageOf(command: Command): string {
+  const required = command.options.filter((option) => option.mandatory && option.defaultValue === undefined);
+  const words = [command.usage().replace('[options]', ''), ...required.map(({ flags }) => flags)];
+  return words.join(' ').trim();
+}
 
 /** Returns a set of options that many commands have, as the command `example` defines them. */
 function optionSet(title: string, example: string, names: readonly string[]) {
   const command = leavesOf(program).find((each) => nameOf(each) === `lockholm ${example}`);
   const find = (name: string) => command?.options.find((option) => option.name() === name);
-  return { title, options: names.map((name) => assertDefined(find(name), `${example} --${name}`)) };
+  return { title, items: names.map((name) => optionItem(assertDefined(find(name), `${example} --${name}`))) };
 }
+
+/** The guides send readers here for these commands' options. The others leave that to their `--help`. */
+const explained = ['lockholm init', 'lockholm custody aws', 'lockholm custody declare'];
 
 const commonSets = [
   optionSet('Server', 'status', ['data', 'config']),
@@ -44,14 +56,6 @@ const commonSets = [
   optionSet('Approval', 'policy reset', ['request', 'by', 'reason']),
   optionSet('Cluster', 'hsm info', ['key-store', 'hsm', 'cluster-id', 'trust-anchor', 'cluster-key']),
   optionSet('Login', 'hsm key list', ['user', 'password-file', 'with-unlock-code']),
-  optionSet('Bucket', 'backup verify', [
-    'backup-endpoint',
-    'backup-region',
-    'backup-ca',
-    'backup-credentials',
-  ]),
-  optionSet('Seal', 'backup verify', ['seal', 'seal-command', 'seal-pkcs11', 'share']),
-  optionSet('JSON', 'status', ['json']),
 ];
 
 /** Returns the text of `addHelpText`, which Commander offers only as part of the whole help. */
@@ -64,40 +68,38 @@ function notesOf(command: Command): string {
   return toMarkdown(written.join('').trim());
 }
 
-function describeCommand(command: Command): string {
+const argumentsOf = (command: Command): string =>
+  usageOf(command) === '' ? '' : `Arguments: \`${usageOf(command)}\``;
+
+/** Lists the options of a command, with a link in place of each common set. */
+function optionsOf(command: Command): string {
   const isServe = nameOf(command) === 'lockholm serve';
   const isSetting = (option: Option) => isServe && settingRows.some(({ key }) => key === option.name());
   const listed = command.options.filter((option) => !option.hidden && !isSetting(option));
-  const sets = commonSets.filter(({ options }) =>
-    options.every((common) => listed.some((option) => isSame(option, common))),
-  );
-  const own = listed.filter(
-    (option) => !sets.some(({ options }) => options.some((common) => isSame(option, common))),
-  );
-  const required = listed.filter((option) => option.mandatory && option.defaultValue === undefined);
-  const argumentRows = command.registeredArguments
-    .map((argument) => [`\`${argument.name()}\``, toMarkdown(help.argumentDescription(argument))])
-    .filter(([, meaning]) => meaning !== '');
-  const usage = [
-    nameOf(command),
-    command.usage().replace('[options]', '').trim(),
-    ...required.map(({ flags }) => flags),
-  ].filter((part) => part !== '');
+  const sets = commonSets.filter(({ items }) => items.every((item) => listed.map(optionItem).includes(item)));
+  const own = listed.filter((option) => !sets.some(({ items }) => items.includes(optionItem(option))));
+  const links = sets.map(({ title }) => link(title, `${title} options`));
+  if (explained.includes(nameOf(command))) {
+    return [...own.map(optionItem), ...links.map((each) => `- ${each} options`)].join('\n');
+  }
+  const optional = own.filter(({ flags }) => !usageOf(command).includes(flags));
+  const names = [...optional.map(optionName), ...links, ...(isServe ? ['[the settings](settings.md)'] : [])];
+  return names.length === 0 ? '' : `Options: ${names.join(', ')}.`;
+}
+
+/** Describes a command under its heading, or a group with all of its commands. */
+function describe(command: Command): string {
+  const isGroup = command.commands.length > 0;
   // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it
   // does.
   const isMechanism = /^lockholm hsm \w+ (?:wrap|unwrap|sign|verify) /.test(nameOf(command));
-  const links = sets.map(({ title }) => link(title, `${title} options`));
+  const purpose = [...(isMechanism && command.parent ? [command.parent] : []), command];
   return paragraphs([
-    isMechanism && command.parent ? sentence(command.parent.description()) : '',
-    sentence(command.description()),
-    usage.length > 1 ? `\`\`\`text\n${usage.join(' ')}\n\`\`\`` : '',
-    table(
-      [argumentRows.length > 0 ? 'argument' : 'option', 'meaning'],
-      [...argumentRows, ...own.map(optionRow)],
-    ),
-    isServe ? 'Its other options are the [settings](settings.md).' : '',
-    links.length > 0 ? `Common options: ${links.join(', ')}.` : '',
-    notesOf(command),
+    `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
+    purpose.map((each) => sentence(each.description())).join(' '),
+    ...(isGroup
+      ? leavesOf(command).map(describe)
+      : [argumentsOf(command), optionsOf(command), notesOf(command)]),
   ]);
 }
 
@@ -110,28 +112,12 @@ const overview = (title: string, commands: readonly Command[]): string =>
     ]),
   );
 
-function describeGroup(group: Command): string {
-  const leaves = leavesOf(group);
-  return paragraphs([
-    sentence(group.description()),
-    overview('command', leaves),
-    ...leaves.flatMap((command) => [`### ${nameOf(command)}`, describeCommand(command)]),
-  ]);
-}
-
 const byHeading = Map.groupBy(program.commands, (command) => command.helpGroup().replace(':', ''));
 const body = paragraphs([
   ...[...byHeading].map(([heading, commands]) => overview(heading, commands)),
   '## Common options',
-  'Each command below names the sets of options that it accepts.',
-  ...commonSets.flatMap(({ title, options }) => [
-    `### ${title} options`,
-    table(['option', 'meaning'], options.map(optionRow)),
-  ]),
-  ...program.commands.flatMap((command) => [
-    `## ${nameOf(command)}`,
-    command.commands.length === 0 ? describeCommand(command) : describeGroup(command),
-  ]),
+  ...commonSets.flatMap(({ title, items }) => [`### ${title} options`, items.join('\n')]),
+  ...program.commands.map(describe),
 ]);
 
 writeFileSync(
@@ -139,8 +125,10 @@ writeFileSync(
   `<!-- Generated by tools/generate/commands.ts. Do not edit. -->
 # Commands
 
-This page has the \`--help\` of every \`lockholm\` command. Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it
-fails, and 2 if its arguments are wrong. With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints its stack.
+This page lists every \`lockholm\` command with its arguments and options. **A command's \`--help\` explains each option,** with its default and its limits.
+
+Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it fails, and 2 if its arguments are wrong.
+With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints its stack.
 
 ${body}
 `,

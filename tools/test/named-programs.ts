@@ -1,19 +1,23 @@
 /** Chooses a program by its name, for `npm run bench` and `npm run soak`. */
+
+import { ensureBuilt } from '../bootstrap/program.mjs';
 import { pinnedNode, run } from '../bootstrap/project.mjs';
-import { build } from '../release/build.ts';
 
 export interface NamedProgram {
   /** A path from the clone's root. */
   readonly file: string;
   /** One line for the list of names. */
   readonly about: string;
-  /** Whether its servers run from a fresh build in dist/, as published, instead of from source. */
+  /** Whether its servers run from the bundle, as published, instead of from source. */
   readonly needsBuild?: boolean;
   /** Environment variables that apply unless the caller has set them. */
   readonly defaults?: Readonly<Record<string, string>>;
 }
 
 export type NamedPrograms = Readonly<Record<string, NamedProgram>>;
+
+/** The exit code after signal n is this plus n. */
+const SIGNAL_CODES = 128;
 
 export function listNames(script: string, programs: NamedPrograms): string {
   const lines = Object.entries(programs).map(([name, { about }]) => `  ${name.padEnd(10)} ${about}`);
@@ -37,9 +41,13 @@ export async function runNamed(
   const env = {
     ...program.defaults,
     ...process.env,
-    ...(program.needsBuild && { TESTED_PROGRAM: await build() }),
+    ...(program.needsBuild && { TESTED_PROGRAM: await ensureBuilt('clone') }),
     // An installed server has no such cache, so it would flatter the measured starts.
     NODE_COMPILE_CACHE: undefined,
   };
-  return (await run(pinnedNode, [program.file, ...args], { env })).code;
+  const { code } = await run(pinnedNode, [program.file, ...args], { env });
+  // A program that is killed, for example when memory runs out, cannot report that itself.
+  if (code >= SIGNAL_CODES)
+    console.error(`${program.file} did not finish: a signal ended it (exit code ${code}).`);
+  return code;
 }
