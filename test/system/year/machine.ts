@@ -63,7 +63,7 @@ export class Machine {
   async stop(): Promise<void> {
     const program = this.#program;
     this.#program = undefined;
-    assert.ok(program?.kill('SIGTERM'), `${this.name} had ended by itself`);
+    assert.ok(program?.kill('SIGTERM'), `${this.name} had already ended`);
     assert.deepEqual(await once(program as ChildProcess, 'exit'), [0, null], `${this.name} stops cleanly`);
   }
 

@@ -127,10 +127,10 @@ export class Tenant {
       : await this.run('audit verify --new --quiet');
     for (const [order, due] of this.awaitedNotices) {
       const isTold = output.includes(order);
-      assert.ok(!isTold || due <= Date.now(), `${this.name} was told of the order ${order} too early`);
+      assert.ok(!isTold || due <= Date.now(), `${this.name} got notice of the order ${order} too early`);
       assert.ok(
         isTold || !this.site.isOverdue(due, began),
-        `${this.name} was not told of the order ${order}`,
+        `${this.name} got no notice of the order ${order}`,
       );
       if (isTold) this.awaitedNotices.delete(order);
     }
