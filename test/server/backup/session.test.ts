@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
 import { nodePath, storePath } from '../../../src/base/files/data-files.ts';
 import {
   BackupError,
@@ -245,6 +246,27 @@ test('maintenance prunes nothing within the retention, unless it is asked to', a
   assert.deepEqual([...files.keys()], before);
   await maintain(true);
   assert.deepEqual(await repository.list('points'), [pointName(2)]);
+});
+
+test('points from before a rotation of the seal expire on their own day', async () => {
+  const { open, source, state, repository } = await setUp();
+  const oldestAfter = async (day: number) => {
+    state.time = day * DAY_MS;
+    const { writer, maintain } = await open();
+    await maintain((withSnapshot) => writer.write(withSnapshot).then(ignore), false);
+    const [oldest = ''] = await repository.list('points');
+    return (await openPoint(repository, oldest)).summary.time / DAY_MS;
+  };
+  for (const day of [1, 2, 3]) await oldestAfter(day);
+  const mac = Buffer.alloc(33, 2);
+  state.sealGeneration = 2;
+  source.authenticator = {
+    authenticate: async () => [mac],
+    verify: async (rows) => rows.map((row) => mac.equals(row.mac)),
+  };
+  const oldest: number[] = [];
+  for (const day of [4, 7, 8, 9, 10, 11]) oldest.push(await oldestAfter(day));
+  assert.deepEqual(oldest, [0, 0, 1, 2, 3, 4]);
 });
 
 test('nothing is pruned while a volume cannot be read, or content is lost', async () => {

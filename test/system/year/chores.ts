@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { callOperator } from '../../../src/cli/operator-client.ts';
 import { periods } from './options.ts';
-import { dataOf, type Site } from './site.ts';
+import { type Site } from './site.ts';
 import type { Tenant } from './tenant.ts';
 
 /** Checks the ages of the domain key, the certificate and the backups. */
@@ -21,14 +20,12 @@ export async function checkAges(site: Site): Promise<void> {
       `the certificate for ${Use} ends on ${Expires}`,
     );
 
-  const { Backups } = await callOperator(dataOf(site.operator), 'ListBackups', {});
-  // A repository's record begins at the oldest time that it can restore.
-  const kept = Backups.filter(({ Status }) => Status !== 'Deleted');
-  const oldest = Math.min(...kept.map(({ Created }) => Date.parse(Created)));
-  const due = Math.max(oldest, site.resumedAt) + (periods.backup + 1) * DAY_MS;
-  assert.ok(!site.isOverdue(due), `a backup has not expired: ${JSON.stringify(kept)}`);
+  const oldest = await site.findOldestBackup();
+  const point = `the oldest point of the backup is of ${new Date(oldest).toISOString()}`;
+  const due = Math.max(oldest, site.backupsKeptFrom) + (periods.backup + 1) * DAY_MS;
+  assert.ok(!site.isOverdue(due), `${point}, and has not expired`);
   const promised = Math.max(site.logBeganAt + DAY_MS, Date.now() - periods.backup * DAY_MS);
-  assert.ok(oldest <= promised, `a backup has expired early: ${JSON.stringify(kept)}`);
+  assert.ok(oldest <= promised, `${point}, so others have expired early`);
 }
 
 /** The tenant's events must be there until the retention ends, and no longer. */

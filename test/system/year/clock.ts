@@ -38,13 +38,19 @@ function advance(seconds: number): void {
 const isBusy = (pid: number, thread: number | string): boolean =>
   /\) [RD] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'latin1'));
 
-/** Work can move from a thread that was not yet looked at to one that was, so main threads get two looks. */
+/** How often the main thread of a process has left its core: proc_pid_status(5). */
+const switchesOf = (pid: number): string =>
+  readFileSync(`/proc/${pid}/status`, 'latin1').match(/ctxt_switches:\s+\d+/g)?.join() ?? '';
+
+/** Work can move from a thread that was not yet looked at to one that was, so none may run meanwhile. */
 function isIdle(): boolean {
   const pids = descendantsOf(process.pid).slice(1);
   const isAnyMainBusy = () => pids.some((pid) => isBusy(pid, pid));
   const isAnyBusy = () => pids.some((pid) => readdirSync(`/proc/${pid}/task`).some((id) => isBusy(pid, id)));
   try {
-    return !isAnyMainBusy() && !isAnyBusy() && !isAnyMainBusy();
+    if (isAnyMainBusy()) return false;
+    const before = pids.map(switchesOf);
+    return !isAnyBusy() && !isAnyMainBusy() && pids.every((pid, i) => switchesOf(pid) === before[i]);
   } catch {
     // A process or a thread has just ended.
     return false;
@@ -59,9 +65,13 @@ async function becomesIdle(ms: number): Promise<boolean> {
 
 const PATIENCE_MS = 180_000;
 
+export async function awaitIdle(): Promise<void> {
+  if (!(await becomesIdle(PATIENCE_MS))) throw new Error('the processes never become idle');
+}
+
 /** Moves all clocks ahead, once no process has work to do. */
 export async function skip(ms: number): Promise<void> {
-  if (!(await becomesIdle(PATIENCE_MS))) throw new Error('the processes never become idle');
+  await awaitIdle();
   advance(Math.round(ms / 1000));
 }
 

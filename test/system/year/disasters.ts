@@ -22,7 +22,8 @@ async function changeKeysAndRights({ keys, access }: Customer): Promise<void> {
 async function switchOff(site: Site, days: number): Promise<void> {
   await site.stopAll();
   await skip(days * DAY_MS);
-  site.resumedAt = Date.now();
+  // The newest snapshot from before stays until the next one has passed the retention.
+  site.backupsKeptFrom = Date.now();
   site.pausedUntil = Math.max(site.pausedUntil, Date.now()) + Math.min(days, 7) * DAY_MS;
   site.wasLongOff = days > 7;
   await site.startAll();

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { s3Caller } from '../../server/services/s3/s3-raw.ts';
-import { succeeded } from '../../support/any-service.ts';
+import { element, succeeded } from '../../support/any-service.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres.ts';
 import { eventually } from './clock.ts';
 import { Machine } from './machine.ts';
@@ -79,6 +79,8 @@ export class Nodes extends Site {
     await this.stopAll();
     await this.startAll();
     await eventually('the nodes write the next seal', install);
+    // See docs/operate/backup-bucket.md.
+    this.backupsKeptFrom = Date.now();
     // A node reads its seal when it starts.
     for (const node of this.servers) {
       await node.stop();
@@ -90,6 +92,11 @@ export class Nodes extends Site {
     await this.operator.destroy();
     await this.operator.run(`init --folder server --restore ${this.recovery}`);
     await this.start(this.operator);
+  }
+
+  async findOldestBackup(): Promise<number> {
+    const page = await this.#callStore('GET', '/backup?prefix=year/points/&max-keys=1');
+    return Date.parse(element(page, 'LastModified'));
   }
 
   async measureDisks() {

@@ -1,6 +1,7 @@
 /** One server that `lockholm init` has made, with its own CA and a backup folder. */
 import { copyFileSync, readdirSync, renameSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { callOperator } from '../../../src/cli/operator-client.ts';
 import { Machine } from './machine.ts';
 import { bytesIn } from './resources.ts';
 import { addressOf, dataOf, Site, sealOf } from './site.ts';
@@ -29,6 +30,12 @@ export class OneServer extends Site {
     await this.start(this.operator);
     await this.runApproved('backup promote --up-to-date');
     this.logBeganAt = Date.now();
+  }
+
+  /** The custody report relies on this record. */
+  async findOldestBackup(): Promise<number> {
+    const { Backups } = await callOperator(dataOf(this.operator), 'ListBackups', {});
+    return Math.min(...Backups.map(({ Created }) => Date.parse(Created)));
   }
 
   async measureDisks() {

@@ -46,25 +46,34 @@ export const openFilesOf = (pids: readonly number[]): number =>
   sumOver(pids, (pid) => readdirSync(`/proc/${pid}/fd`).length);
 
 /** By this day every retention has been reached. The longest is that of HSM backups, with 90 days. */
-const LEVEL_FROM_DAY = 100;
-const WINDOW = 30;
-const MAX_GROWTH = 1.5;
-const MEASURES = [
-  ...(['memory', 'openFiles', 'data', 'backup'] as const),
-  ...(['tenantMemory', 'tenantOpenFiles', 'tenantData'] as const),
-];
+const LEVEL_DAY = 120;
+const MONTH = 30;
+const MAX_GROWTH = 1.3;
+/**
+ * The measures, each with the growth that it is allowed on top. A few small things never expire, such as the
+ * audit log of each HSM and the records of deleted keys.
+ */
+const ALLOWANCES = [
+  ['memory', 0],
+  ['openFiles', 0],
+  ['data', 2 ** 21],
+  ['backup', 2 ** 21],
+  ['tenantMemory', 0],
+  ['tenantOpenFiles', 0],
+  ['tenantData', 2 ** 21],
+] as const;
 
 /**
  * The tenants keep about as much in every month, so each measure must level off too. This compares the median
- * of the latest month with that of the first month after LEVEL_FROM_DAY.
+ * of the latest month with the peak before LEVEL_DAY. A peak is needed because a restart lowers the memory.
  */
 export function checkGrowth(samples: readonly Sample[]): void {
-  const level = samples.filter(({ day }) => day >= LEVEL_FROM_DAY);
-  if (level.length < 2 * WINDOW) return;
-  for (const measure of MEASURES) {
-    const [first = 0, last = 0] = [level.slice(0, WINDOW), level.slice(-WINDOW)].map(
-      (month) => month.map((sample) => sample[measure]).sort((a, b) => a - b)[WINDOW / 2],
-    );
-    assert.ok(last <= MAX_GROWTH * first, `${measure} has grown from ${first} to ${last}`);
+  const early = samples.filter(({ day }) => day < LEVEL_DAY);
+  if (samples.length < early.length + MONTH) return;
+  for (const [measure, allowance] of ALLOWANCES) {
+    const peak = Math.max(...early.map((sample) => sample[measure]));
+    const latest = samples.slice(-MONTH).map((sample) => sample[measure]);
+    const median = latest.sort((a, b) => a - b)[MONTH / 2] ?? 0;
+    assert.ok(median <= MAX_GROWTH * peak + allowance, `${measure} has grown from ${peak} to ${median}`);
   }
 }

@@ -31,8 +31,9 @@ export abstract class Site {
   readonly recovery = resolve('safe');
   /** Until this time, deletions may be postponed because the server was off. */
   pausedUntil = 0;
-  /** When the server last came back from being off, and whether that still needs the operator. */
-  resumedAt = 0;
+  /** Earlier points may stay in the backup for as long as a point of this time. */
+  backupsKeptFrom = 0;
+  /** Whether the server was off for so long that the operator must still confirm the clock. */
   wasLongOff = false;
   /** Each restore begins a new audit log. */
   logBeganAt = Date.now();
@@ -42,6 +43,8 @@ export abstract class Site {
   abstract rotateSeal(): Promise<void>;
   /** Replaces a server's machine by the steps of docs/operate/lost-machines.md. */
   abstract replaceServer(): Promise<void>;
+  /** Returns the time of the oldest point in the repository. */
+  abstract findOldestBackup(): Promise<number>;
   /** Returns the bytes on disk, without and in the backup. */
   abstract measureDisks(): Promise<{ readonly data: number; readonly backup: number }>;
   /** The step of the alert about the operator's own certificate. A server that issues its own has none. */

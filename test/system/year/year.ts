@@ -17,7 +17,7 @@ import { descendantsOf, kill } from '../chaos/processes.ts';
 import { root } from '../clients/environment.ts';
 import { attendToAlerts, fired } from './alerts.ts';
 import { checkAges, checkRetention, runDrills, runOperatorChecks } from './chores.ts';
-import { HOUR_MS, realTime, skip } from './clock.ts';
+import { awaitIdle, HOUR_MS, realTime, skip } from './clock.ts';
 import { type Customer, startCustomer } from './customer.ts';
 import { disasters } from './disasters.ts';
 import { Nodes } from './nodes.ts';
@@ -126,6 +126,7 @@ async function liveOneDay(count: number): Promise<void> {
     await skip(12 * HOUR_MS);
     await settle();
   }
+  await awaitIdle();
   await takeSample();
   await step('memory, open files and disk follow the live data', () => checkGrowth(samples));
   await step('keys and certificates rotate, and backups expire', () => checkAges(site));

@@ -15,7 +15,7 @@ import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
 import type { VolumeChanges } from '../volumes/changes.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { KnownSnapshot } from './prune.ts';
-import { listSnapshots, type Pruner, requireSoleWriter } from './prune.ts';
+import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded } from './superseded.ts';
 
@@ -269,7 +269,9 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
   const time = source.clock.now();
   if ((await guard.check(time)) !== undefined) return undefined;
   const first = await firstRetained(pruner.repository);
-  const { snapshots } = state;
+  // Otherwise all points from before a rotation of the seal would stay for as long as the last of them.
+  const earlier = await listSnapshotsOfEarlierSeals(pruner.repository, source, state.snapshots[0]?.number ?? 0);
+  const snapshots = [...earlier, ...state.snapshots];
   const limit = time - days() * DAY_MS;
   // A snapshot that was taken while the clock was behind must not displace those before it.
   const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;

@@ -2,7 +2,7 @@
 
 import { assertDefined } from '../../../base/ids.ts';
 import { changedPoints, ignoreDamage, missingFile } from '../errors.ts';
-import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
+import { type Archive, checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
 import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
@@ -14,6 +14,7 @@ import {
   listCopies,
   listNumbered,
   pointName,
+  pointNumberOf,
   putFile,
   rangesName,
   snapshotName,
@@ -22,7 +23,7 @@ import {
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
-import { openAuthentic } from './authentic.ts';
+import { isOfEarlierSeal, openAuthentic } from './authentic.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
 
@@ -39,15 +40,36 @@ export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
  * Returns the retained snapshots, oldest first, without those that are damaged or whose point was never
  * written.
  */
-export async function listSnapshots(
+export const listSnapshots = (repository: Repository, source: BackupSource) =>
+  readSnapshots(repository, (name) => openAuthentic(repository, name, source), Infinity);
+
+/**
+ * Like `listSnapshots`, for those before the point `before` that an earlier seal wrote. The key of their MACs
+ * is gone, so they MUST only be used to prune the points before them. A forger gains nothing from that,
+ * because it could itself remove such files, or put them back. In a bucket they are encrypted too, so none
+ * is returned.
+ */
+export async function listSnapshotsOfEarlierSeals(
   repository: Repository,
   source: BackupSource,
+  before: number,
+): Promise<readonly KnownSnapshot[]> {
+  if (source.domain.inForce.sealGeneration === 1) return [];
+  const found = await readSnapshots(repository, (name) => openArchive(repository, name), before);
+  return found.filter((snapshot) => isOfEarlierSeal(snapshot, source));
+}
+
+async function readSnapshots(
+  repository: Repository,
+  open: (name: string) => Promise<Archive<unknown>>,
+  before: number,
 ): Promise<readonly KnownSnapshot[]> {
   const read = async <Summary>(name: string) =>
-    (await openAuthentic<Summary>(repository, name, source).catch(ignoreDamage))?.summary;
+    (await open(name).catch(ignoreDamage))?.summary as Summary | undefined;
   const first = await firstRetained(repository);
   const found: KnownSnapshot[] = [];
   for (const name of await listNumbered(repository, 'snapshots')) {
+    if (pointNumberOf(name) >= before) break;
     const snapshot = await read<Point>(name);
     if (
       !snapshot?.content ||
