@@ -5,12 +5,13 @@
  *
  * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes
  * about 6 GB, and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a
- * read of an object takes a second, or Encrypt costs 10 % more CPU time than on a new server.
+ * read of an object takes 250 ms, or Encrypt costs 10 % more CPU time than on a new server.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { callOperator } from '../src/cli/operator-client.ts';
@@ -37,7 +38,7 @@ const { values } = parseArgs({
 const calls = Number(values.calls);
 const objects = Number(values.objects);
 const keys = Number(values.keys);
-const LIMITS = { mib: 512, waitMs: 1000, cpuRatio: 1.1 };
+const LIMITS = { mib: 512, waitMs: 250, cpuRatio: 1.1 };
 const CONNECTIONS = 64;
 const ROUNDS = 5;
 const folder = benchPath('.cache', `aged-${calls}-${objects}-${keys}`);
@@ -99,14 +100,14 @@ async function fill(): Promise<void> {
 
 /**
  * Runs a step while three clients use random keys, read random objects and write one. Reports their longest
- * waits.
+ * waits. The clients run on this thread, so the step MUST NOT block it: the server would get the blame.
  */
-async function measureStep(
+async function measureStep<T>(
   server: TestServer,
   keyIds: readonly string[],
   name: string,
-  step: () => Promise<unknown>,
-) {
+  step: () => Promise<T>,
+): Promise<T> {
   const target = targetOf(server);
   const began = performance.now();
   let isRunning = true;
@@ -119,7 +120,9 @@ async function measureStep(
     }
     return longest;
   };
-  const [use, read, change] = await Promise.all([
+  const ownDelay = monitorEventLoopDelay();
+  ownDelay.enable();
+  const [use, read, change, result] = await Promise.all([
     longestWait(() => call(target, 'Encrypt', encrypt(keyIds[randomInt(keys)]))),
     longestWait(() => s3(target, 'GET', `/aged/${randomInt(objects)}`)),
     longestWait(() => s3(target, 'PUT', '/aged/changed', content)),
@@ -127,12 +130,16 @@ async function measureStep(
       isRunning = false;
     }),
   ]);
+  ownDelay.disable();
   const seconds = (performance.now() - began) / 1000;
   const mib = peakMib(server.pid);
   report(
     `${name}: ${seconds.toFixed(1)} s, ${mib} MiB so far; longest waits: key ${use} ms, read ${read} ms, change ${change} ms`,
     mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs,
   );
+  const ownMs = Math.round(ownDelay.max / 1e6);
+  if (ownMs > LIMITS.waitMs / 2) console.log(`  The benchmark itself stood still for ${ownMs} ms.`);
+  return result;
 }
 
 async function rotateDomainKey(): Promise<void> {
@@ -162,7 +169,8 @@ async function eraseKey(target: Target): Promise<void> {
   await call(target, 'DeleteImportedKeyMaterial', { KeyId });
 }
 
-async function takeSnapshot(): Promise<void> {
+/** Returns the id of the snapshot. */
+async function takeSnapshot(): Promise<string> {
   const { BackupId, Path } = await callOperator(data, 'CreateBackup', {
     Path: join(folder, `snapshot-${Date.now()}`),
   });
@@ -172,7 +180,7 @@ async function takeSnapshot(): Promise<void> {
         ?.Status ?? '';
     if (status === 'Failed') throw new Error(`the snapshot ${Path} has failed`);
   }
-  rmSync(Path, { recursive: true });
+  return BackupId;
 }
 
 async function askCustody(target: Target, KeyId: string | undefined): Promise<void> {
@@ -220,10 +228,11 @@ await withServer(async (server) => {
   const target = targetOf(server);
   console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
   console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${peakMib(server.pid)} MiB`);
-  const measure = measureStep.bind(undefined, server, keyIds);
+  const measure = <T>(name: string, step: () => Promise<T>) => measureStep(server, keyIds, name, step);
   await measure('rotation of the domain key', rotateDomainKey);
   await measure('erasure of a key', () => eraseKey(target));
-  await measure('snapshot', takeSnapshot);
+  const BackupId = await measure('snapshot', takeSnapshot);
+  await measure('deletion of the snapshot', () => callOperator(data, 'DeleteBackup', { BackupId }));
   await measure('custody question', () => askCustody(target, keyIds[0]));
   await measure('checkpoint', () => callOperator(data, 'CreateCheckpoint', {}));
   await compareEncrypt(server, keyIds[0]);

@@ -1,10 +1,11 @@
 /** Removes the files of a backup where they were written. */
 
-import { lstat, rm } from 'node:fs/promises';
+import { lstat } from 'node:fs/promises';
 import { isRefusedBySandbox } from '../../base/processes/confined.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
 import type { BackupRecord } from './record.ts';
+import { removeRepository } from './repository/access.ts';
 import { folderRepository } from './repository/folder.ts';
 import { readIdentity } from './repository/repository.ts';
 
@@ -29,7 +30,7 @@ export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path
       `backup ${id} is not in ${path || 'a known place'} any more. If it was moved, delete it there; once no copy of it is left, say so: ` +
         `lockholm backup delete ${id} --gone`,
     );
-  await rm(path, { recursive: true });
+  await removeRepository(path);
 }
 
 /** Returns undefined for a symbolic link, because removing the link would leave the backup. */

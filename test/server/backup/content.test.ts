@@ -1,15 +1,20 @@
 /** Which content a backup copies, which it records as lost, and which failures make it try again. */
 
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { Gmac } from '../../../src/base/crypto/gcm.ts';
 import { openArchive, readRecords } from '../../../src/server/backup/repository/archive.ts';
 import { copyName } from '../../../src/server/backup/repository/repository.ts';
 import { captureTable } from '../../../src/server/backup/volumes/capture.ts';
 import { ContentWriter } from '../../../src/server/backup/write/content.ts';
+import { bundleTable } from '../../../src/server/platform/audit/tree-rows.ts';
 import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';
 import { MissingObject } from '../../../src/server/services/s3/index.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
 import { failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
 
 const BYTES = Buffer.from('sealed');
@@ -54,6 +59,26 @@ test('an object that is already in the repository is not read from the bucket', 
   await repository.copy(copyName(large.path), BYTES);
   source.bucket = { locate: () => assert.fail('the bucket is asked') };
   assert.equal(await write([rowOf('note', large)]), 'complete');
+});
+
+test('a bundle of the log passes through the server only if its file is damaged or missing', async (t) => {
+  const data = await temporaryFolder(t);
+  await mkdir(join(data, 'tiles'));
+  const sha256 = hash('sha256', BYTES);
+  const path = `tiles/${sha256}`;
+  for (const [stored, reads] of [
+    [undefined, 1],
+    ['damaged', 1],
+    [BYTES, 0],
+  ] as const) {
+    const { source, repository, write } = setUp();
+    const readBundle = t.mock.fn(async () => BYTES);
+    Object.assign(source, { data, tiles: { readBundle }, tableNamed: () => bundleTable });
+    if (stored !== undefined) await writeFile(join(data, path), stored);
+    assert.equal(await write([rowOf(bundleTable.name, { first: 0, sha256 })]), 'complete');
+    assert.equal(readBundle.mock.callCount(), reads);
+    assert.deepEqual(await repository.read(copyName(path), 0, BYTES.length), BYTES);
+  }
 });
 
 test('the parts of an object are copied, and only a permanent error makes its part list count as lost', async () => {

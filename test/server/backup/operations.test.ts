@@ -3,7 +3,8 @@
  * not.
  */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { createHook } from 'node:async_hooks';
+import { existsSync, writeFileSync } from 'node:fs';
 import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -216,6 +217,21 @@ test('DeleteBackup removes its own folder, but neither another backup nor a link
   for (const name of ['b', 'link']) await assert.rejects(remove(name), /backup a is not in/);
   await remove('a');
   assert.deepEqual([existsSync(join(folder, 'a')), existsSync(join(folder, 'b'))], [false, true]);
+});
+
+test('DeleteBackup leaves the thread pool to calls, and follows no link in the backup', async (t) => {
+  const folder = await temporaryFolder(t);
+  const [path, other] = [join(folder, 'a'), join(folder, 'b')];
+  for (const id of ['a', 'b']) await initRepository(join(folder, id), id);
+  await symlink(other, join(path, 'link'));
+  const files = 200;
+  for (let file = 0; file < files; file += 1) writeFileSync(join(path, 'partial', String(file)), '');
+  const { call } = await serverIn({ backup: { path } });
+  let requests = 0;
+  const hook = createHook({ init: (_, type) => void (type.startsWith('FSREQ') && requests++) }).enable();
+  await call('DeleteBackup', { BackupId: 'a' }).finally(() => hook.disable());
+  assert.ok(requests > 0 && requests < files, `${requests} requests went to the thread pool`);
+  assert.deepEqual([existsSync(path), existsSync(join(other, 'partial'))], [false, true]);
 });
 
 test('a drill is not reported as a recovery, which lockholm recover would promote', async () => {

@@ -16,6 +16,20 @@ export interface RepositoryPlace {
 export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
   new CallProcess(programFile('server/backup/repository/main'), { path, bucket });
 
+export interface RepositoryCalls extends UnguardedAccess {
+  /** Removes the whole repository, which MUST be a folder. */
+  removeFolder(): Promise<void>;
+}
+
+/**
+ * Removes the folder of a repository or a snapshot, in a process of its own. A recursive `rm` in this process
+ * would put all its files into the queue of the thread pool at once, and every call would wait behind them.
+ */
+export async function removeRepository(path: string): Promise<void> {
+  const child = repositoryProcess({ path });
+  await child.call('removeFolder' satisfies keyof RepositoryCalls, []).finally(() => child.kill());
+}
+
 /** The calls that need a confirmation. `copy` needs none, because it only adds content that never changes. */
 const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
 

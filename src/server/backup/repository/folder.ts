@@ -1,8 +1,8 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
-import type { Stats } from 'node:fs';
+import type { Dirent, Stats } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { constants, lchown, link, mkdir, open, readdir, stat, statfs, unlink } from 'node:fs/promises';
+import { constants, lchown, link, mkdir, open, readdir, rmdir, stat, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
 import { syncFile, syncFolder, writeWhole } from '../../../base/files/durable-file.ts';
@@ -111,6 +111,21 @@ export function folderRepository(root: string): WritableRepository {
     },
   };
   return repository;
+}
+
+/**
+ * Removes a folder with all its content, one file at a time, and calls `progress` after each. Symbolic links
+ * in it are not followed. The identity goes last, so that an interrupted removal can be repeated.
+ */
+export async function removeFolder(folder: string, progress: () => void): Promise<void> {
+  const entries = await readdir(folder, { withFileTypes: true });
+  const rank = ({ name }: Dirent): number => (name === IDENTITY_FILE ? 1 : 0);
+  for (const entry of entries.sort((a, b) => rank(a) - rank(b))) {
+    const path = join(folder, entry.name);
+    await (entry.isDirectory() ? removeFolder(path, progress) : unlink(path)).catch(ignoreMissing);
+    progress();
+  }
+  await rmdir(folder);
 }
 
 /** Reads `size` bytes, or fewer at the end of the file. */

@@ -8,17 +8,16 @@ import {
 import { serveCalls } from '../../../base/processes/call-process.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
-import type { RepositoryPlace } from './access.ts';
+import type { RepositoryCalls, RepositoryPlace } from './access.ts';
 import { bucketRepository } from './bucket.ts';
 import { RepositoryCipher } from './cipher.ts';
 import { writeCopy } from './copies.ts';
-import { folderRepository } from './folder.ts';
-import type { UnguardedAccess } from './removals.ts';
+import { folderRepository, removeFolder } from './folder.ts';
 
 const { NODE_EXTRA_CA_CERTS: extra } = process.env;
 if (extra) followExtraAuthorities(new TrustMaterial(authoritiesFile('NODE_EXTRA_CA_CERTS', extra)));
 
-serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
+serveCalls(({ path, bucket }: RepositoryPlace, progress): RepositoryCalls => {
   const repository = bucket
     ? bucketRepository(
         new BucketClient(bucket.settings, { progress }),
@@ -32,5 +31,6 @@ serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
     // Two points can name the same file. Queue their copies, so that the second does not rely on a copy that
     // is not durable yet.
     copy: (name, source) => copies.run(() => writeCopy(repository, name, source, progress), name),
+    removeFolder: () => removeFolder(path, progress),
   };
 });

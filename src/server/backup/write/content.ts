@@ -154,8 +154,7 @@ export class ContentWriter {
     const account = bucket && ((await this.#source.rows.get(bucketTable, bucket))?.value.account ?? bucket);
     for (const ref of table.files.of(stored.value)) {
       if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
-      else if (table.name === bundleTable.name)
-        await this.#copyFrom(ref.path, row, () => this.#source.tiles.readBundle(stored.value as Bundle));
+      else if (table.name === bundleTable.name) await this.#copyBundle(ref, row, stored.value as Bundle);
       else this.#addRef(ref, row, account);
       if (!ref.isList) continue;
       const list = () => this.#source.listedFiles(table, stored);
@@ -233,6 +232,18 @@ export class ContentWriter {
     });
     if (hasSpace) return isCopied ? 'copied' : 'lost';
     return (await this.#repository.copy(name, null)) ? 'copied' : 'skipped';
+  }
+
+  /**
+   * An old log has gigabytes of bundles, so the repository's process reads and checks their files itself.
+   * Only a damaged bundle, which must be rebuilt, or one in the nodes' database passes through this process.
+   */
+  async #copyBundle(ref: FileRef, row: string, bundle: Bundle): Promise<void> {
+    const { data, isNode, tiles } = this.#source;
+    const file = { ...ref, path: pathWithin(data, ref.path) };
+    if (!isNode && (await this.#repository.copy(copyName(ref.path), file)))
+      return this.#index.add(['file', ref.path]);
+    return this.#copyFrom(ref.path, row, () => tiles.readBundle(bundle));
   }
 
   /** Calls `read` only if the repository lacks the content. */

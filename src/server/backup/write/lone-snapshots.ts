@@ -1,12 +1,13 @@
 /** Writes lone snapshots in the background, one at a time. Each is a repository with a single point. */
 
 import { existsSync } from 'node:fs';
-import { realpath, rename, rm, stat } from 'node:fs/promises';
+import { lstat, realpath, rename, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import type { CallProcess } from '../../../base/processes/call-process.ts';
@@ -26,7 +27,7 @@ import {
   withPoint,
 } from '../record.ts';
 import { backupIdAt } from '../remove.ts';
-import { accessThrough, repositoryProcess } from '../repository/access.ts';
+import { accessThrough, removeRepository, repositoryProcess } from '../repository/access.ts';
 import { initRepository } from '../repository/folder.ts';
 import { staleClusterText } from '../repository/point.ts';
 import { IDENTITY_FILE } from '../repository/repository.ts';
@@ -179,7 +180,7 @@ export class LoneSnapshots {
     const isComplete = (await backupIdAt(path)) === id;
     // The setting lone-snapshots may have named another folder when the snapshot began.
     const isOutOfReach = (await isRefusedBySandbox(partialPath(record))) || (await isRefusedBySandbox(path));
-    if (!isOutOfReach) await rm(partialPath(record), { recursive: true, force: true });
+    if (!isOutOfReach && (await isFolder(partialPath(record)))) await removeRepository(partialPath(record));
     const stored = assertDefined(await getBackup(rows, id), 'record');
     const complete = { ...stored.value, status: 'Complete', completed: clock.now() } as const;
     const { host } = record.writer ?? {};
@@ -243,6 +244,9 @@ async function backupTarget(
       throw refuse(`${target} is in the backup ${folder}: choose a place outside`);
   return join(parent, name);
 }
+
+const isFolder = async (path: string): Promise<boolean> =>
+  (await lstat(path).catch(ignoreMissing))?.isDirectory() === true;
 
 function isWithin(folder: string, path: string): boolean {
   const steps = relative(folder, path);

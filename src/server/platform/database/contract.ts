@@ -184,7 +184,7 @@ export interface Store {
   getTogether(refs: readonly RowRef[]): Promise<readonly Row[]>;
   /** Rows whose id begins with `prefix`, in byte order. */
   scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
-  /** Returns how many rows a scan without limit would find. */
+  /** Returns how many rows a scan of all pages would find. Rows that change meanwhile may count or not. */
   count(table: TableName, prefix: string): Promise<number>;
   /** Sums the ledger for one account, or for each. An account without entries is left out. */
   usage(account?: string): Promise<readonly AccountUsage[]>;

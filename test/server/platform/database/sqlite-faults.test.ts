@@ -1,11 +1,11 @@
 /** The parts of the store's worker, on the test's own thread, where faults can be put under them. */
 import assert from 'node:assert/strict';
-import { EventEmitter } from 'node:events';
+import { EventEmitter, on, once } from 'node:events';
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { type TestContext, test } from 'node:test';
-import threads from 'node:worker_threads';
+import threads, { type WorkerOptions } from 'node:worker_threads';
 import { lockDataFolder } from '../../../../src/base/files/data-lock.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { createEraser } from '../../../../src/server/platform/database/eraser.ts';
@@ -25,6 +25,7 @@ import {
   schemaOf,
 } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { Service } from '../../../../src/server/platform/database/sqlite/service.ts';
+import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
 import { row } from './fixtures.ts';
@@ -57,7 +58,7 @@ async function serve(t: TestContext, keepChanges = 10) {
     batch.push({ seq: calls.push(pending) - 1, op, ...args } as unknown as Request);
     return pending.promise as Promise<Operations[Name]['result']>;
   }
-  return { db, call, replies };
+  return { db, path, call, replies };
 }
 
 /** Replaces the thread of each erasure by one that reports this outcome. */
@@ -200,6 +201,58 @@ test('a closed cut is not read, and a closed store is not erased', async (t) => 
   await assert.rejects(call('readLedger', { cut }), { message: /was cancelled/ });
   await call('close', {});
   await assert.rejects(call('erase', {}), { message: 'the store is closed' });
+});
+
+/** Holds back each new thread. `next` waits for one, and returns a function that runs it to its end. */
+function holdThreads() {
+  const { Worker } = threads;
+  const held = new EventEmitter();
+  const all = on(held, 'thread');
+  class HeldWorker extends EventEmitter {
+    constructor(file: string, options: WorkerOptions) {
+      super();
+      held.emit('thread', async () => this.emit('exit', ...(await once(new Worker(file, options), 'exit'))));
+    }
+  }
+  const next = async (): Promise<() => Promise<void>> => (await all.next()).value?.[0];
+  return { ...replaceBuiltin(threads, 'Worker', HeldWorker), next };
+}
+
+test("the writes that a snapshot has kept in the WAL are not copied on the store's thread", async (t) => {
+  const { db, path, call } = await serve(t);
+  using workers = holdThreads();
+  const put = (id: string, text?: string) => call('commit', { change: { put: [row(id, 1, text)] } });
+  const size = 20_000_000;
+  const { cut } = await call('cut', {});
+  await put('during the snapshot', 'x'.repeat(size));
+  await call('closeCut', { cut });
+  await put('after the snapshot');
+  assert.ok(fs.statSync(path).size < size, 'a commit has copied the WAL');
+
+  const copy = await workers.next();
+  await copy();
+  assert.ok(fs.statSync(path).size > size);
+  const truncate = await workers.next();
+  const waiting = put('during the truncation');
+  assert.ok(await call('get', { table: 'key', id: 'after the snapshot' }));
+  await truncate();
+  await waiting;
+  assert.ok(fs.statSync(`${path}-wal`).size < size / 100);
+  // This call queues behind the checkpoint.
+  using _ = erasuresEndWith({ isBlocked: false });
+  await call('erase', {});
+  assert.equal(db.prepare('PRAGMA wal_autocheckpoint').get()?.wal_autocheckpoint, 1000);
+});
+
+test('other requests get a turn while many rows are counted', async (t) => {
+  const store = await openSqliteStore(await newPath(t));
+  await using _ = { [Symbol.asyncDispose]: () => store.close() };
+  for (const part of ['a', 'b', 'c', 'd', 'e'])
+    await store.commit({ put: Array.from({ length: 500 }, (_, i) => row(`${part}/${i}`)) });
+  const counting = store.count('key', '');
+  const twoReads = store.position().then(() => store.position());
+  assert.equal(await Promise.race([counting, twoReads]), '5');
+  assert.equal(await counting, 2500);
 });
 
 test('an erasure that a reader blocks, or that lacks space, fails alone', async (t) => {

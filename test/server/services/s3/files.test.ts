@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
-import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
+import fs, { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { ObjectKey } from '../../../../src/server/services/s3/envelope/object-key.ts';
+import { replaceBuiltin } from '../../../support/replace-builtin.ts';
 import { bindingOf, openWriter, temporaryFolder } from './object-file.ts';
 
 test('a folder that failed to open is synced on a later attempt', async () => {
@@ -45,4 +47,49 @@ test('a large object whose file was removed while it was written is refused', as
   await rm(path);
   await assert.rejects(writer.finish({ size: 2 * size }), /no longer there/);
   await writer.abort();
+});
+
+/** Replaces `unlink` by one that takes a turn of the event loop, and counts its calls. */
+function countRemovals(t: TestContext) {
+  const counts = { running: 0, mostAtOnce: 0, done: 0 };
+  const replaced = replaceBuiltin(fs, 'unlink', async () => {
+    counts.running += 1;
+    counts.mostAtOnce = Math.max(counts.mostAtOnce, counts.running);
+    await turn();
+    counts.running -= 1;
+    counts.done += 1;
+  });
+  t.after(() => replaced[Symbol.dispose]());
+  return counts;
+}
+
+test('the removals that a snapshot has held back do not fill the thread pool when it ends', async (t) => {
+  await using folder = await temporaryFolder();
+  const snapshot = Promise.withResolvers<boolean>();
+  const mayRemove = t.mock.fn(() => snapshot.promise);
+  const files = await ObjectFiles.open(folder.path('objects'), assert.ifError, mayRemove);
+  const counts = countRemovals(t);
+  for (let call = 0; call < 500; call += 1) {
+    files.remove([files.newName()]);
+    await turn();
+  }
+  assert.deepEqual([mayRemove.mock.callCount(), counts.mostAtOnce], [1, 0]);
+  snapshot.resolve(true);
+  await files.close();
+  assert.deepEqual([counts.done, counts.mostAtOnce], [500, 4]);
+});
+
+test('a file is kept if the backup has only allowed the removal of earlier ones', async (t) => {
+  await using folder = await temporaryFolder();
+  const first = Promise.withResolvers<boolean>();
+  const answers = [first.promise];
+  const mayRemove = async () => answers.shift() ?? false;
+  const files = await ObjectFiles.open(folder.path('objects'), assert.ifError, mayRemove);
+  const counts = countRemovals(t);
+  files.remove([files.newName()]);
+  await turn();
+  files.remove([files.newName()]);
+  first.resolve(true);
+  await files.close();
+  assert.equal(counts.done, 1);
 });

@@ -20,6 +20,12 @@ export interface BatchPage {
   readonly next?: bigint;
 }
 
+export interface CountPage {
+  readonly rows: number;
+  /** The id of the last row that was counted, if more may follow. */
+  readonly last?: string;
+}
+
 export interface OpenedCut extends CutFacts, Pick<BatchPage, 'batches'> {
   readonly cut: number;
 }
@@ -28,7 +34,7 @@ export interface Operations {
   get: { args: { table: TableName; id: string }; result: Row | undefined };
   getTogether: { args: { refs: readonly RowRef[] }; result: readonly Row[] };
   scan: { args: { table: TableName; prefix: string; options: ScanOptions }; result: readonly Row[] };
-  count: { args: { table: TableName; prefix: string }; result: number };
+  count: { args: { table: TableName; prefix: string; after: string | undefined }; result: CountPage };
   usage: { args: { account: string | undefined }; result: readonly AccountUsage[] };
   reusableBytes: { args: object; result: number };
   commit: { args: { change: StoreChange }; result: CommitResult };

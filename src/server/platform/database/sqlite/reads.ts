@@ -13,10 +13,13 @@ import {
 } from '../contract.ts';
 import { accountRange, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
-import type { BatchPage } from './messages.ts';
+import type { BatchPage, CountPage } from './messages.ts';
 
 /** Greater than every text: SQLite sorts blobs after texts (sqlite.org/datatype3.html, section 4.1). */
 const NO_END = Uint8Array.of(0);
+
+/** Counting reads the pages of every row, so other requests get a turn after this many. */
+const COUNTED_AT_ONCE = 1000;
 
 type RowColumns = { id: string; version: number; content: Uint8Array; mac: Uint8Array };
 
@@ -44,7 +47,10 @@ export class Reads {
       'SELECT id, version, content, mac FROM row WHERE tbl = ? AND id >= ? AND id < ? ORDER BY id LIMIT ?',
     );
     this.#ids = db.prepare('SELECT id FROM row WHERE tbl = ? AND id >= ? AND id < ? ORDER BY id');
-    this.#count = db.prepare('SELECT count(*) AS n FROM row WHERE tbl = ? AND id >= ? AND id < ?');
+    this.#count = db.prepare(
+      `SELECT count(*) AS n, max(id) AS last
+       FROM (SELECT id FROM row WHERE tbl = ? AND id >= ? AND id < ? ORDER BY id LIMIT ${COUNTED_AT_ONCE})`,
+    );
     this.#meta = db.prepare('SELECT CAST(value AS TEXT) AS value FROM meta WHERE name = ?');
     this.#changes = db.prepare(
       `SELECT CAST(position AS TEXT) AS position, tbl, id, version FROM change
@@ -72,9 +78,10 @@ export class Reads {
     for (const { id } of this.#ids.iterate(table, lowest(prefix, after), end)) yield id as string;
   }
 
-  count(table: TableName, prefix: string): number {
-    const found = this.#count.get(table, prefix, prefixEnd(prefix) ?? NO_END) as { n: number };
-    return found.n;
+  count(table: TableName, prefix: string, after: string | undefined): CountPage {
+    const end = prefixEnd(prefix) ?? NO_END;
+    const { n, last } = this.#count.get(table, lowest(prefix, after), end) as { n: number; last: string };
+    return n < COUNTED_AT_ONCE ? { rows: n } : { rows: n, last };
   }
 
   usage(account: string | undefined): readonly AccountUsage[] {

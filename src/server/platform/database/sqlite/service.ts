@@ -3,6 +3,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { StoreError } from '../contract.ts';
+import { checkpoint, isWalLong, setAutomaticCheckpoints } from './checkpoint.ts';
 import { Cuts } from './cuts.ts';
 import { erase } from './erase.ts';
 import { diagnose } from './failures.ts';
@@ -17,8 +18,8 @@ type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
 const isWrite = (request: Request): request is Write =>
   request.op === 'commit' || request.op === 'dropBatches';
 
-/** An erasure has the write lock, and a cut would keep it from emptying the log. */
-const waitsForErasure = (request: Request): boolean =>
+/** Another thread has the write lock, and a cut would keep it from emptying the WAL. */
+const waitsForLock = (request: Request): boolean =>
   isWrite(request) || request.op === 'cut' || request.op === 'erase' || request.op === 'close';
 
 /** The worker's request handler. After a fatal error, every request except `close` fails with that error. */
@@ -31,8 +32,9 @@ export class Service {
   readonly #cuts: Cuts;
   readonly #longRequests = new TaskQueue();
   #failure: StoreError | undefined;
-  /** While an erasure runs, the requests that wait for it, in their order. */
-  #afterErasure: Request[] | undefined;
+  /** While another thread has the write lock, the requests that wait for it, in their order. */
+  #waitingForLock: Request[] | undefined;
+  #isCheckpointDue = false;
 
   constructor(db: DatabaseSync, options: WorkerOptions, send: (replies: readonly Reply[]) => void) {
     this.#db = db;
@@ -45,9 +47,9 @@ export class Service {
 
   /** A cut is a barrier: no write is moved ahead of it. */
   handle(requests: readonly Request[]): void {
-    const waiting = this.#afterErasure;
-    const batch = waiting === undefined ? requests : requests.filter((request) => !waitsForErasure(request));
-    if (waiting !== undefined) for (const request of requests.filter(waitsForErasure)) waiting.push(request);
+    const waiting = this.#waitingForLock;
+    const batch = waiting === undefined ? requests : requests.filter((request) => !waitsForLock(request));
+    if (waiting !== undefined) for (const request of requests.filter(waitsForLock)) waiting.push(request);
     let from = 0;
     for (const [i, { op }] of batch.entries()) {
       if (op !== 'cut' && i < batch.length - 1) continue;
@@ -89,7 +91,7 @@ export class Service {
       case 'scan':
         return this.#reads.scan(request.table, request.prefix, request.options);
       case 'count':
-        return this.#reads.count(request.table, request.prefix);
+        return this.#reads.count(request.table, request.prefix, request.after);
       case 'usage':
         return this.#reads.usage(request.account);
       case 'reusableBytes':
@@ -105,7 +107,7 @@ export class Service {
       case 'readLedger':
         return this.#cuts.ledger(request.cut);
       case 'closeCut':
-        return this.#cuts.close(request.cut);
+        return this.#closeCut(request.cut);
       case 'batchIds':
         return this.#reads.batchIds();
       case 'batches':
@@ -126,23 +128,57 @@ export class Service {
     });
   }
 
-  async #erase(): Promise<'erased'> {
+  #erase(): Promise<'erased'> {
+    return this.#lendWriteLock(() =>
+      erase(this.#path).catch((error: unknown) => {
+        // After a fatal error, the writes that waited must fail too.
+        throw this.#diagnose(error);
+      }),
+    );
+  }
+
+  #closeCut(cut: number): void {
+    this.#cuts.close(cut);
+    if (this.#isCheckpointDue || !this.#db.isOpen || !isWalLong(this.#db)) return;
+    this.#isCheckpointDue = true;
+    setAutomaticCheckpoints(this.#db, false);
+    // If this fails, the next commit copies the WAL, and reports a fault of the disk.
+    void this.#longRequests.run(() => this.#emptyWal()).catch(() => undefined);
+  }
+
+  /** Writes wait only for the second pass, which copies what they have added during the first. */
+  async #emptyWal(): Promise<void> {
+    const path = this.#path;
+    try {
+      await this.#cuts.idle();
+      this.#requireUsable();
+      await checkpoint({ path, mode: 'PASSIVE' });
+      await this.#lendWriteLock(() => checkpoint({ path, mode: 'TRUNCATE' }));
+    } finally {
+      this.#isCheckpointDue = false;
+      if (this.#db.isOpen) setAutomaticCheckpoints(this.#db, true);
+    }
+  }
+
+  /** Runs the work of another thread once no cut is open. Reads continue meanwhile, and writes wait. */
+  async #lendWriteLock<T>(work: () => Promise<T>): Promise<T> {
     // Cuts keep old pages.
     do await this.#cuts.idle();
     while (this.#cuts.isAnyOpen);
-    if (this.#failure) throw this.#failure;
-    if (!this.#db.isOpen) throw new StoreError('unavailable', 'the store is closed');
+    this.#requireUsable();
     const waiting: Request[] = [];
-    this.#afterErasure = waiting;
+    this.#waitingForLock = waiting;
     try {
-      return await erase(this.#path);
-    } catch (error) {
-      // After a fatal error, the writes that waited must fail too.
-      throw this.#diagnose(error);
+      return await work();
     } finally {
-      this.#afterErasure = undefined;
+      this.#waitingForLock = undefined;
       this.handle(waiting);
     }
+  }
+
+  #requireUsable(): void {
+    if (this.#failure) throw this.#failure;
+    if (!this.#db.isOpen) throw new StoreError('unavailable', 'the store is closed');
   }
 
   #attempt(seq: number, work: () => unknown): Reply {

@@ -13,7 +13,7 @@ import {
   type TableName,
 } from '../contract.ts';
 import { Channel } from './channel.ts';
-import type { BatchPage, WorkerOptions } from './messages.ts';
+import type { BatchPage, CountPage, WorkerOptions } from './messages.ts';
 
 export interface SqliteOptions {
   /** The number of commits that the change feed retains. */
@@ -76,7 +76,14 @@ export class SqliteStore implements Store {
   async count(table: TableName, prefix: string) {
     checkTable(table);
     checkPrefix(prefix);
-    return this.#channel.call('count', { table, prefix });
+    let total = 0;
+    let after: string | undefined;
+    do {
+      const page: CountPage = await this.#channel.call('count', { table, prefix, after });
+      total += page.rows;
+      after = page.last;
+    } while (after !== undefined);
+    return total;
   }
 
   usage(account?: string) {

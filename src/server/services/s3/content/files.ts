@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
 import { checkNotReplaced, syncFolder } from '../../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../../base/files/missing-files.ts';
+import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 
@@ -17,10 +18,13 @@ const FOLDER_MODE = 0o700;
 /** This many consecutive names share a folder. That is usually more than are written concurrently. */
 const NAMES_PER_SHARD = 64;
 const NAME = /^[0-9a-f]{32}$/;
+
 /**
- * Removals are limited because an object may have 10,000 files, and requests need the same small thread pool.
+ * Returns how many files are removed at once. Calls need the same thread pool, which works in order, so a
+ * call waits for every removal that was queued before its own write. But a busy event loop completes only
+ * this many removals in each turn, so a long backlog gets more of them, or it could grow without end.
  */
-const REMOVED_AT_ONCE = 2;
+const removalsAtOnce = (backlog: number): number => Math.min(backlog, 4 + Math.floor(backlog / 1000), 32);
 
 const shardName = (shard: number): string => shard.toString(16).padStart(2, '0');
 
@@ -30,7 +34,9 @@ export class ObjectFiles {
   readonly #failed: (error: unknown) => void;
   readonly #mayRemove: BackupView['mayRemove'];
   readonly #shards = new Map<string, Shard>();
-  readonly #removals = new Set<Promise<void>>();
+  /** The files that the next round of removals takes. */
+  #unused: string[] = [];
+  readonly #removeInTurn = coalesceRuns(() => this.#removeUnused().catch(this.#failed));
   #named = randomInt(SHARDS * NAMES_PER_SHARD);
 
   private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
@@ -82,19 +88,30 @@ export class ObjectFiles {
 
   /** Deletes files that no row refers to, once backups have them. The next start removes any that remain. */
   remove(names: readonly string[]): void {
+    if (this.#unused.length === 0) void this.#removeInTurn();
+    for (const name of names) this.#unused.push(name);
+  }
+
+  /**
+   * Rounds do not overlap, so the limit holds for all callers together. A snapshot holds back the removals of
+   * hours, which would otherwise all begin when it ends.
+   */
+  async #removeUnused(): Promise<void> {
+    // Take the names first, because `mayRemove` answers only for what was unused when it was called.
+    const names = this.#unused;
+    this.#unused = [];
+    if (names.length === 0 || !(await this.#mayRemove())) return;
     const left = names.values();
     const failures: unknown[] = [];
-    const removeNext = async (): Promise<void> => {
-      if (!(await this.#mayRemove())) return;
-      for (const name of left)
-        await removeFile(this.path(name)).catch((error: unknown) => failures.push(error));
+    const removeRest = async (): Promise<void> => {
+      for (const name of left) await this.#removeFile(name).catch((error: unknown) => failures.push(error));
     };
-    const gone = Promise.all(Array.from({ length: Math.min(names.length, REMOVED_AT_ONCE) }, removeNext));
-    const work = gone.then(() => {
-      if (failures.length > 0) this.#failed(failures[0]);
-    });
-    this.#removals.add(work);
-    void work.finally(() => this.#removals.delete(work));
+    await Promise.all(Array.from({ length: removalsAtOnce(names.length) }, removeRest));
+    if (failures.length > 0) throw failures[0];
+  }
+
+  async #removeFile(name: string): Promise<void> {
+    await unlink(this.path(name)).catch(ignoreMissing);
   }
 
   /** The names of all files. */
@@ -108,8 +125,8 @@ export class ObjectFiles {
   }
 
   /** Waits for the removals that have been started. */
-  async finishRemovals(): Promise<void> {
-    await Promise.all(this.#removals);
+  finishRemovals(): Promise<void> {
+    return this.#removeInTurn();
   }
 
   async close(): Promise<void> {
@@ -117,8 +134,6 @@ export class ObjectFiles {
     for (const shard of this.#shards.values()) await shard.close();
   }
 }
-
-const removeFile = (path: string): Promise<void> => unlink(path).catch(ignoreMissing);
 
 /** One folder of object files. Callers that arrive during a sync share the next one. */
 class Shard {
