@@ -45,6 +45,7 @@ beforeEach(() => {
   cpSync(join(import.meta.dirname, '../../bin'), inClone('bin'), { recursive: true });
   symlinkSync(process.execPath, inClone('libexec/node'));
   clone.write('tools/release/bundle.ts', BUNDLER);
+  clone.write('tools/release/precompile.ts', '');
   clone.write('src/main.ts', programThatPrints('one'));
 });
 afterEach(() => clone.remove());

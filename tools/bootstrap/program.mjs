@@ -2,17 +2,20 @@
  * Finds the program that a clone runs: the bundle that we ship, built from the sources as they are now. As a
  * script, it prints that path for bin/lockholm. See docs/internals/decisions/a-clone-runs-the-bundle.md.
  *
- * A build is named after the hash of its inputs, gets that name only when it is complete, and never changes.
- * So a build that exists is up to date, and a running server keeps its own when the sources change.
+ * A build is named after the hash of its inputs, gets that name only when it is complete, and its code never
+ * changes. So a build that exists is up to date, and a running server keeps its own when the sources change.
  */
 import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Failure, inRoot, pinnedNode, root, run } from './project.mjs';
 
 /** The kinds of builds, and the module that each adds to the front. */
 export const FRONT_MODULES = { clone: '', test: 'test/support/check-bounds.ts' };
 /** @typedef {keyof typeof FRONT_MODULES} Kind */
+
+/** A build's folder for Node's compile cache. Only a process that can change the build can write to it. */
+export const COMPILE_CACHE = 'compiled';
 
 /** The inputs outside src/. npm lists the installed packages in the last one. */
 const OTHER_INPUTS = [
@@ -80,6 +83,19 @@ export async function cloneProgram() {
   return inRoot('src', 'main.ts');
 }
 
+/**
+ * Returns the compile cache for the program `main`, if it has one that belongs to this user. bin/lockholm
+ * follows the same rule.
+ * @param {string} main
+ */
+export function compileCacheOf(main) {
+  const cache = join(dirname(main), COMPILE_CACHE);
+  return existsSync(cache) && isOwn(cache) ? cache : undefined;
+}
+
+/** @param {string} path */
+const isOwn = (path) => statSync(path).uid === process.geteuid?.();
+
 /** @param {Kind} kind */
 function findBuild(kind) {
   const main = join(buildFolder(kind), 'main.js');
@@ -93,7 +109,7 @@ function canBuild() {
   } catch {
     return false;
   }
-  return statSync(root).uid === process.geteuid?.() && existsSync(inRoot('node_modules', 'rolldown'));
+  return isOwn(root) && existsSync(inRoot('node_modules', 'rolldown'));
 }
 
 /**

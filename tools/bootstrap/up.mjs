@@ -5,12 +5,13 @@
 import { buildConsoleWhenServed } from './console.mjs';
 import { runInForeground } from './foreground.mjs';
 import { ensureProgramInstalled } from './install.mjs';
-import { cloneProgram } from './program.mjs';
+import { cloneProgram, compileCacheOf } from './program.mjs';
 import { main } from './project.mjs';
 
 await main(async () => {
   await ensureProgramInstalled();
-  buildConsoleWhenServed(
-    runInForeground('server', [await cloneProgram(), 'serve', ...process.argv.slice(2)]),
-  );
+  const program = await cloneProgram();
+  const cache = compileCacheOf(program);
+  if (cache !== undefined) process.env.NODE_COMPILE_CACHE = cache;
+  buildConsoleWhenServed(runInForeground('server', [program, 'serve', ...process.argv.slice(2)]));
 });

@@ -74,6 +74,7 @@ await main(async () => {
     TESTED_PROGRAM: await ensureBuilt('test'),
     TEST_RESULTS: join(cache, `results-${name}.tsv`),
     TEST_NOTE: note,
+    TEST_FILES: name === 'named' ? '' : String(files.length),
   };
   const runTests = (more?: NodeJS.ProcessEnv) =>
     run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });

@@ -101,7 +101,9 @@ function newerRelease(): string {
   const root = join(cwd, 'newer');
   const program = join(root, lockholmMain.endsWith('.ts') ? 'src' : 'dist');
   mkdirSync(root);
-  cpSync(realpathSync(dirname(lockholmMain)), program, { recursive: true });
+  // Other tests are writing to the compile cache.
+  const filter = (path: string) => path !== programEnvironment.NODE_COMPILE_CACHE;
+  cpSync(realpathSync(dirname(lockholmMain)), program, { recursive: true, filter });
   for (const name of ['package.json', 'node_modules'])
     symlinkSync(join(import.meta.dirname, '../../..', name), join(root, name));
   const file = `${String(newestSchema() + 1).padStart(4, '0')}-test.sql`;
