@@ -1,5 +1,5 @@
 /**
- * npm run up: installs and builds if need be, then serves, on the pinned Node. Arguments go to `lockholm serve`:
+ * npm run up: installs and builds if need be, then serves. Arguments go to `lockholm serve`:
  *   npm run up -- --listen 127.0.0.1:4600 --data /var/lib/lockholm
  */
 import { buildConsoleWhenServed } from './console.mjs';

@@ -2,7 +2,7 @@
  * Node's `spec` reporter, with the slowest files and $TEST_NOTE before the summary. Whenever a test file
  * ends, it adds a line to the file $TEST_RESULTS: seconds, `pass` or `fail`, and the path, separated by tabs.
  *
- * For a whole tier, $TEST_FILES is the number of files. Tests that pass are then replaced by lines of progress.
+ * For a whole tier, $TEST_FILES is the number of files. Lines of progress then replace the tests that pass.
  */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
