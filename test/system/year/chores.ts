@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { periods } from './options.ts';
-import { type Site } from './site.ts';
+import type { Site } from './site.ts';
 import type { Tenant } from './tenant.ts';
 
 /** Checks the ages of the domain key, the certificate and the backups. */

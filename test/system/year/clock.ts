@@ -40,7 +40,9 @@ const isBusy = (pid: number, thread: number | string): boolean =>
 
 /** How often the main thread of a process has left its core: proc_pid_status(5). */
 const switchesOf = (pid: number): string =>
-  readFileSync(`/proc/${pid}/status`, 'latin1').match(/ctxt_switches:\s+\d+/g)?.join() ?? '';
+  readFileSync(`/proc/${pid}/status`, 'latin1')
+    .match(/ctxt_switches:\s+\d+/g)
+    ?.join() ?? '';
 
 /** Work can move from a thread that was not yet looked at to one that was, so none may run meanwhile. */
 function isIdle(): boolean {

@@ -270,7 +270,11 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
   if ((await guard.check(time)) !== undefined) return undefined;
   const first = await firstRetained(pruner.repository);
   // Otherwise all points from before a rotation of the seal would stay for as long as the last of them.
-  const earlier = await listSnapshotsOfEarlierSeals(pruner.repository, source, state.snapshots[0]?.number ?? 0);
+  const earlier = await listSnapshotsOfEarlierSeals(
+    pruner.repository,
+    source,
+    state.snapshots[0]?.number ?? 0,
+  );
   const snapshots = [...earlier, ...state.snapshots];
   const limit = time - days() * DAY_MS;
   // A snapshot that was taken while the clock was behind must not displace those before it.

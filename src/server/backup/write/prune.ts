@@ -65,7 +65,7 @@ async function readSnapshots(
   before: number,
 ): Promise<readonly KnownSnapshot[]> {
   const read = async <Summary>(name: string) =>
-    (await open(name).catch(ignoreDamage))?.summary as Summary | undefined;
+    (await open(name).catch(ignoreDamage))?.summary as Archive<Summary>['summary'] | undefined;
   const first = await firstRetained(repository);
   const found: KnownSnapshot[] = [];
   for (const name of await listNumbered(repository, 'snapshots')) {
