@@ -75,8 +75,9 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   pkcs11     an application that signs through p11-kit, beside SoftHSM behind the same p11-kit; the aim is 0.8 with RSA
   signing    Encrypt through a key store, with and without such an application on its HSMs; the aim is 0.5
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
-             100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO (with and
-             without SSE-S3) if the programs weed and minio are on the PATH (conda-forge: seaweedfs, minio-server)
+             100,000 keys with versions, beside plain files through node:http, the floor (the same plus AES-GCM, MD5
+             and CRC-64), and SeaweedFS and MinIO (with and without SSE-S3) if the programs weed and minio are on the
+             PATH (conda-forge: seaweedfs, minio-server)
   rekey      moving 100,000 versions of 4 KiB, or 512 of 1 MiB, to another key, beside CopyObject; the aim is 0.8
   volumes    fio over NBD with TLS and durable writes, beside nbdkit with its LUKS filter (Debian packages fio, nbdkit and
              qemu-utils); the aims are its speed, and 300 MiB of memory with 50 volumes

@@ -5,7 +5,7 @@ import { runToEnd } from '../child.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { minio, minioWithSseS3 } from '../contenders/minio.ts';
-import { plainFiles, plainSynced } from '../contenders/plain-files.ts';
+import { floor, plainFiles, plainSynced } from '../contenders/plain-files.ts';
 import { seaweedFs } from '../contenders/seaweedfs.ts';
 import { measureTurn, spanOf } from '../measure.ts';
 import type { OperationName, SizeName } from '../options.ts';
@@ -60,9 +60,22 @@ interface Work {
   readonly copies?: true;
 }
 
+/**
+ * Under SSE-S3, Lockholm gives one data key to the objects that a bucket receives within a second, and their
+ * reads share its unwrapping. Real objects are mostly written at different times. So each object that is read
+ * has a bucket of its own there, and therefore its own data key.
+ */
+const sharesDataKeys = ({ name }: Bucket): boolean => name === SSE_S3 || name === lockholmWithBackup.name;
+
+const bucketPathOf = (bucket: Bucket, method: Method, index: number): string =>
+  method === 'GET' && index > 0 && sharesDataKeys(bucket) ? `/${bucket.name}-${index}` : `/${bucket.name}`;
+
 /** Reads and writes use separate objects, because the end of a turn interrupts writes. */
 const pathsOf = (bucket: Bucket, { name, objects }: Size, method: Method): readonly string[] =>
-  Array.from({ length: objects }, (_, index) => `/${bucket.name}/${method.toLowerCase()}-${name}-${index}`);
+  Array.from(
+    { length: objects },
+    (_, index) => `${bucketPathOf(bucket, method, index)}/${method.toLowerCase()}-${name}-${index}`,
+  );
 
 /** Uploads the objects for the read trials, and verifies that one of them downloads intact. */
 const fill = async (bucket: Bucket, size: Size): Promise<void> => {
@@ -146,6 +159,7 @@ const trialsOf = (buckets: readonly Bucket[], size: Size, { options }: Workbench
         subjects: buckets
           // Syncing does not affect reads, so the syncing server is measured for writes only.
           .filter(({ name }) => work.method === 'PUT' || name !== SYNCED)
+          .filter(({ name }) => !(work.copies && name === floor.name))
           .map((bucket) => subjectOf(bucket, work, size, connections)),
       })),
     );
@@ -191,7 +205,9 @@ const lockholmBuckets = async (bench: Workbench): Promise<readonly Bucket[]> => 
 
 const make = async (bucket: Bucket, wanted: readonly Size[]): Promise<void> => {
   logProgress(`${bucket.name}: storing objects`);
-  (await send(bucket.target, s3Message('PUT', `/${bucket.name}`))).resume();
+  const length = Math.max(1, ...wanted.map(({ objects }) => objects));
+  for (const path of new Set(Array.from({ length }, (_, index) => bucketPathOf(bucket, 'GET', index))))
+    (await send(bucket.target, s3Message('PUT', path))).resume();
   for (const size of wanted) await fill(bucket, size);
 };
 
@@ -202,13 +218,14 @@ const make = async (bucket: Bucket, wanted: readonly Size[]): Promise<void> => {
 export const s3: Group = {
   name: 's3',
   yardstick: plainFiles.name,
-  contenders: [SSE_S3, SSE_KMS, SYNCED, ...others.map(({ name }) => name)],
+  contenders: [SSE_S3, SSE_KMS, SYNCED, floor.name, ...others.map(({ name }) => name)],
   ours: [SSE_S3, SSE_KMS],
   operations: [...operations.map(({ operation }) => operation), 'ListObjectVersions'],
   async prepare(bench) {
     const wanted = sizes.filter(({ name }) => bench.options.sizes.includes(name));
     const buckets = [await plainBucket(plainFiles, bench)];
-    if (bench.wants(SYNCED)) buckets.push(await plainBucket(plainSynced, bench));
+    for (const contender of [plainSynced, floor].filter(({ name }) => bench.wants(name)))
+      buckets.push(await plainBucket(contender, bench));
     if (bench.wants(SSE_S3) || bench.wants(SSE_KMS)) buckets.push(...(await lockholmBuckets(bench)));
     for (const contender of others.filter(({ name }) => bench.wants(name))) {
       const bucket = await otherBucket(contender, bench);

@@ -16,13 +16,13 @@ import { type BodyWriter, type BodyWriterOptions, createBodyWriter } from './bod
 import type { BodyDigests } from './digests.ts';
 import { FileSink } from './file-bytes.ts';
 
-/** A body reaches its thread through a ring of slots in shared memory. */
-const SLOTS = 4;
-const SLOT_SIZE = 256 * 1024;
 /**
- * A thread is sent this many full slots at a time, and one account half of them. The others wait for their
- * turn.
+ * A body reaches its thread through slots in shared memory: one is filled while the thread reads the other.
+ * They are large because each request wakes both threads.
  */
+const SLOTS = 2;
+const SLOT_SIZE = 512 * 1024;
+/** A thread is sent this many slots at a time, and one account half of them. The others wait for their turn. */
 const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
@@ -32,21 +32,23 @@ const LARGE = 2 ** 20;
 /** The path of a new file, which the thread writes itself, or a sink on the calling thread. */
 export type Destination = string | Sink;
 
+export interface NewBody {
+  readonly options: BodyWriterOptions;
+  readonly path: string | undefined;
+  readonly memory: SharedArrayBuffer;
+}
+
 /**
- * The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`.
+ * The steps of a body, in the order in which they are sent. `write` refers to a range of `memory`. So does
+ * `digests`, which is the last write.
  */
-export type BodyRequest = { readonly id: number } & (
-  | {
-      readonly do: 'create';
-      readonly options: BodyWriterOptions;
-      readonly path: string | undefined;
-      readonly memory: SharedArrayBuffer;
-    }
-  | { readonly do: 'write'; readonly start: number; readonly size: number }
-  | { readonly do: 'digests' }
+export type BodyStep =
+  | { readonly do: 'write' | 'digests'; readonly start: number; readonly size: number }
   | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
-  | { readonly do: 'abort' }
-);
+  | { readonly do: 'abort' };
+
+/** A step of the body `id`. Only its first request has `create`. */
+export type BodyRequest = BodyStep & { readonly id: number; readonly create: NewBody | undefined };
 
 /** There is one reply to each request. */
 export interface BodyReply {
@@ -164,6 +166,8 @@ class ThreadBodyWriter implements BodyWriter {
   readonly #sink: Sink | undefined;
   /** Settles when the sink has taken the bytes of all requests so far. */
   #relayed: Promise<unknown> = Promise.resolve();
+  /** Undefined once the first request has been sent. */
+  #create: NewBody | undefined;
   #gmac: string | undefined;
   #slot = 0;
   #size = 0;
@@ -175,26 +179,22 @@ class ThreadBodyWriter implements BodyWriter {
     this.#memory = memory;
     this.#bytes = Buffer.from(memory);
     this.#sink = typeof to === 'string' ? undefined : to;
-    this.#send({ do: 'create', options, path: typeof to === 'string' ? to : undefined, memory, id });
-    // The thread has a copy of the key.
-    options.streamKey.fill(0);
+    this.#create = { options, path: typeof to === 'string' ? to : undefined, memory };
   }
 
   write(piece: Buffer): Promise<void> | undefined {
     const taken = this.#copy(piece);
-    return taken === piece.length && this.#size < SLOT_SIZE
-      ? undefined
-      : this.#flushAndWrite(piece.subarray(taken));
+    return taken === piece.length ? undefined : this.#flushAndWrite(piece.subarray(taken));
   }
 
   async digests(): Promise<BodyDigests> {
-    this.#flush();
-    const { digests } = await this.#thread.call({ do: 'digests', id: this.#id });
+    const leave = await this.#thread.writes.enter(currentParty());
+    const { digests } = await this.#flush('digests', leave);
     return digests as BodyDigests;
   }
 
   async finish(sealedManifest: Uint8Array): Promise<undefined> {
-    this.#gmac = (await this.#send({ do: 'finish', sealedManifest, id: this.#id })).gmac;
+    this.#gmac = (await this.#send({ do: 'finish', sealedManifest })).gmac;
     await this.#sink?.finish();
     this.#thread.release(this.#id, this.#memory);
   }
@@ -205,7 +205,7 @@ class ThreadBodyWriter implements BodyWriter {
 
   async abort(): Promise<void> {
     try {
-      await this.#thread.call({ do: 'abort', id: this.#id });
+      await this.#call({ do: 'abort' });
     } finally {
       this.#thread.release(this.#id, this.#memory);
       await this.#relayed.catch(() => undefined);
@@ -225,29 +225,34 @@ class ThreadBodyWriter implements BodyWriter {
     let left = rest;
     do {
       const leave = await this.#thread.writes.enter(currentParty());
-      this.#flush(leave);
+      this.#flush('write', leave);
       await this.#slots[this.#slot];
       left = left.subarray(this.#copy(left));
-    } while (this.#size === SLOT_SIZE);
+    } while (left.length > 0);
   }
 
   /**
    * Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it.
    */
-  #flush(onReply = (): void => undefined): void {
-    if (this.#size === 0) {
-      onReply();
-      return;
-    }
-    const request = { do: 'write', start: this.#slot * SLOT_SIZE, size: this.#size, id: this.#id } as const;
-    this.#slots[this.#slot] = this.#send(request, onReply);
+  #flush(step: 'write' | 'digests', onReply: () => void): Promise<BodyReply> {
+    const reply = this.#send({ do: step, start: this.#slot * SLOT_SIZE, size: this.#size }, onReply);
+    this.#slots[this.#slot] = reply;
     this.#slot = (this.#slot + 1) % SLOTS;
     this.#size = 0;
+    return reply;
+  }
+
+  #call(step: BodyStep): Promise<BodyReply> {
+    const reply = this.#thread.call({ ...step, id: this.#id, create: this.#create });
+    // The thread has a copy of the key.
+    this.#create?.options.streamKey.fill(0);
+    this.#create = undefined;
+    return reply;
   }
 
   /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
-  #send(request: BodyRequest, onReply = (): void => undefined): Promise<BodyReply> {
-    const reply = this.#thread.call(request);
+  #send(step: BodyStep, onReply = (): void => undefined): Promise<BodyReply> {
+    const reply = this.#call(step);
     reply.then(onReply, onReply);
     const sink = this.#sink;
     if (sink === undefined) return reply;

@@ -2,7 +2,7 @@
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
-import type { BodyReply, BodyRequest } from './body-threads.ts';
+import type { BodyReply, BodyRequest, NewBody } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
 import { FileSink } from './file-bytes.ts';
 
@@ -27,13 +27,7 @@ port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
 });
 
 async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
-  if (request.do === 'create') {
-    const sealed: ArrayBuffer[] = [];
-    const sink = request.path === undefined ? collectInto(sealed) : new FileSink(request.path);
-    const writer = createBodyWriter(request.options, sink);
-    bodies.set(request.id, { memory: Buffer.from(request.memory), writer, sealed, last: Promise.resolve() });
-    return {};
-  }
+  if (request.create !== undefined) bodies.set(request.id, createBody(request.create));
   // The sink on the other thread can fail after this thread has finished the body.
   if (request.do === 'abort' && !bodies.has(request.id)) return {};
   const body = assertDefined(bodies.get(request.id), 'body');
@@ -43,17 +37,22 @@ async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
   return step;
 }
 
+function createBody({ options, path, memory }: NewBody): Body {
+  const sealed: ArrayBuffer[] = [];
+  const writer = createBodyWriter(options, path === undefined ? collectInto(sealed) : new FileSink(path));
+  return { memory: Buffer.from(memory), writer, sealed, last: Promise.resolve() };
+}
+
 async function performNext(
-  request: Exclude<BodyRequest, { do: 'create' | 'abort' }>,
+  request: Exclude<BodyRequest, { do: 'abort' }>,
   body: Body,
 ): Promise<Omit<BodyReply, 'call'>> {
   const { writer, sealed } = body;
   switch (request.do) {
     case 'write':
-      await writer.write(body.memory.subarray(request.start, request.start + request.size));
-      return { sealed: sealed.splice(0) };
     case 'digests':
-      return { digests: await writer.digests() };
+      await writer.write(body.memory.subarray(request.start, request.start + request.size));
+      return { sealed: sealed.splice(0), ...(request.do === 'digests' && { digests: await writer.digests() }) };
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);

@@ -1,7 +1,8 @@
 /** Reads and writes sealed objects in the files of a folder. */
-import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { promisify } from 'node:util';
 import { checkNotReplaced, writeWhole } from '../../../../base/files/durable-file.ts';
 import { altered, missing } from '../envelope/object-errors.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
@@ -25,9 +26,9 @@ export function readSmallFile(path: string, start: number, maxBytes: number): Bu
     if (!fstatSync(file).isFile()) return bytes.subarray(0, 0);
     let size = 0;
     while (size < maxBytes) {
-      const read = readSync(file, bytes, size, maxBytes - size, start + size);
-      if (read === 0) break;
-      size += read;
+      const bytesRead = readSync(file, bytes, size, maxBytes - size, start + size);
+      if (bytesRead === 0) break;
+      size += bytesRead;
     }
     return bytes.subarray(0, size);
   } finally {
@@ -38,13 +39,19 @@ export function readSmallFile(path: string, start: number, maxBytes: number): Bu
 /** A sealed object that has a file of its own. */
 export const inFile = (path: string): SealedBytes => ({
   readSmall: (maxBytes) => readSmallFile(path, 0, maxBytes),
+  async readInto(buffer) {
+    // As for a small file, opening and closing take less time than passing them to the thread pool.
+    const fd = openSync(path, READ_ONLY);
+    try {
+      return await fillFrom((...range) => readAt(fd, ...range), sizeOf(fd, path))(buffer, 0);
+    } finally {
+      closeSync(fd);
+    }
+  },
   async open() {
     const file = await open(path, READ_ONLY);
     try {
-      // The inode of an open file is in memory, so this does not wait for the disk.
-      const stats = fstatSync(file.fd);
-      if (stats.isFile()) return sourceOf(file, stats.size);
-      throw altered(Buffer.from(basename(path), 'hex'), 'it is not a regular file');
+      return { fill: fillFrom((...range) => file.read(...range), sizeOf(file.fd, path)), close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;
@@ -62,6 +69,7 @@ export function inPack(path: string, { at, size }: PackLocation, generation: str
   };
   return {
     readSmall,
+    readInto: async (buffer) => buffer.subarray(0, readSmall(size).copy(buffer)),
     async open() {
       const whole = readSmall(size);
       return {
@@ -72,19 +80,28 @@ export function inPack(path: string, { at, size }: PackLocation, generation: str
   };
 }
 
+/** Returns the size of an open object file. Its inode is in memory, so this does not wait for the disk. */
+function sizeOf(fd: number, path: string): number {
+  const stats = fstatSync(fd);
+  if (stats.isFile()) return stats.size;
+  throw altered(Buffer.from(basename(path), 'hex'), 'it is not a regular file');
+}
+
+const readAt = promisify(read);
+type Read = (buffer: Buffer, at: number, length: number, position: number) => Promise<{ bytesRead: number }>;
+
 /** Object files never grow, so `fileSize` saves the read that would find the end. */
-const sourceOf = (file: FileHandle, fileSize: number): Source => ({
-  close: () => file.close(),
-  async fill(buffer, position) {
+function fillFrom(readPart: Read, fileSize: number): Source['fill'] {
+  return async (buffer, position) => {
     let size = 0;
     while (size < buffer.length && position + size < fileSize) {
-      const { bytesRead } = await file.read(buffer, size, buffer.length - size, position + size);
+      const { bytesRead } = await readPart(buffer, size, buffer.length - size, position + size);
       if (bytesRead === 0) break;
       size += bytesRead;
     }
     return buffer.subarray(0, size);
-  },
-});
+  };
+}
 
 /** Writes a new file. After `finish`, its name is durable only once its folder is synced too. */
 export class FileSink implements Sink {

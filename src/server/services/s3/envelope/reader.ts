@@ -100,16 +100,16 @@ export class ObjectReader implements Content {
     const contents = manifestOffset(object.size);
     if (contents + MANIFEST_MAX < SMALL_FILE)
       return ObjectReader.#fromBuffer(object, key, await stored.readSmall(contents + MANIFEST_MAX + 1));
+    const batch = batchSize();
+    // A file of one batch is read at once, so that a whole range is verified before any of it is returned.
+    if (contents <= chunkOffset(batch)) {
+      const buffer = takeBuffer(batch);
+      const whole = await stored.readInto(buffer.subarray(0, contents + MANIFEST_MAX + 1));
+      return ObjectReader.#fromBuffer(object, key, whole, buffer);
+    }
     const file = await stored.open();
     let kept = false;
     try {
-      const batch = batchSize();
-      // A file of one batch is read at once, so that a whole range is verified before any of it is returned.
-      if (contents <= chunkOffset(batch)) {
-        const buffer = takeBuffer(batch);
-        const whole = await file.fill(buffer.subarray(0, contents + MANIFEST_MAX + 1), 0);
-        return ObjectReader.#fromBuffer(object, key, whole, buffer);
-      }
       const sealed = await readAt(file, contents, MANIFEST_MAX + 1);
       // The header is read last, so that one request can serve it and the chunks that follow it.
       const { willRead } = object;

@@ -1,9 +1,11 @@
 /** How the envelope reads and writes sealed bytes, wherever they are stored. */
 
-/** A stored sealed object. Both methods fail with ENOENT or MissingObject if it does not exist. */
+/** A stored sealed object. All methods fail with ENOENT or MissingObject if it does not exist. */
 export interface SealedBytes {
   /** Returns the first bytes, up to `maxBytes`. A file is read synchronously, so the number MUST be small. */
   readSmall(maxBytes: number): Buffer | Promise<Buffer>;
+  /** Like `open`, one `fill` from the start and `close`, but cheaper. The object MUST be about as large. */
+  readInto(buffer: Buffer): Promise<Buffer>;
   /** The caller MUST close the source. */
   open(): Promise<Source>;
 }

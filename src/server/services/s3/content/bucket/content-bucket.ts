@@ -63,6 +63,7 @@ export class ContentBucket {
     const open = () => new RangedSource(this.client, generation);
     return {
       readSmall: (maxBytes) => open().fill(Buffer.allocUnsafe(maxBytes), 0),
+      readInto: (buffer) => open().fill(buffer, 0),
       open: async () => open(),
     };
   }
