@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { type FileHandle, open, readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { BodyThreads } from '../../../../src/server/services/s3/content/body-threads.ts';
+import { FileSink } from '../../../../src/server/services/s3/content/file-bytes.ts';
 import { ObjectKey } from '../../../../src/server/services/s3/envelope/object-key.ts';
 import { endStream, startStream } from '../../../../src/server/services/s3/envelope/sealed-file.ts';
 import { bindingOf, pattern, read, temporaryFolder } from './object-file.ts';
@@ -35,6 +36,45 @@ test('bodies written concurrently by threads are intact and have correct digests
   } finally {
     await threads.close();
   }
+});
+
+test('a body that ends at or beside the end of a slot reaches a sink intact', async (t) => {
+  await using folder = await temporaryFolder();
+  const threads = new BodyThreads();
+  t.after(() => threads.close());
+  for (const size of [0, 2 ** 19, 2 ** 19 + 1, 2 ** 20 - 1, 2 ** 20, 3 * 2 ** 19]) {
+    const key = ObjectKey.generate();
+    const stream = startStream(key);
+    const path = folder.path(`${size}`);
+    const writer = threads.create({ ownFile: true, ...stream, md5: true, checksums: [] }, new FileSink(path));
+    await writer.write(pattern(size));
+    assert.equal((await writer.digests()).md5, hash('md5', pattern(size)));
+    await writer.finish(endStream(key, bindingOf(), stream, { size }));
+    assert.ok((await read(path, key, size)).equals(pattern(size)), `${size} bytes`);
+  }
+});
+
+test('the key of a body is erased even if the body is aborted before its first byte', async (t) => {
+  await using folder = await temporaryFolder();
+  const threads = new BodyThreads();
+  t.after(() => threads.close());
+  const stream = startStream(ObjectKey.generate());
+  await threads.create({ ownFile: true, ...stream, md5: false, checksums: [] }, folder.path('body')).abort();
+  assert.ok(stream.streamKey.every((byte) => byte === 0));
+});
+
+test('a write that stores only some of its bytes is continued', async (t) => {
+  await using folder = await temporaryFolder();
+  await using any = await open(import.meta.filename);
+  const prototype: FileHandle = Object.getPrototypeOf(any);
+  t.mock.method(prototype, 'writev', function (this: FileHandle, [first]: [Buffer], position: number) {
+    return this.write(first, 0, 2, position);
+  });
+  const sink = new FileSink(folder.path('body'));
+  await sink.write(Buffer.from('one '), Buffer.from('two '));
+  await sink.write(Buffer.from('three'));
+  await sink.finish();
+  assert.equal(await readFile(folder.path('body'), 'utf8'), 'one two three');
 });
 
 test('a body that cannot be written fails with the system error, without affecting others', async () => {

@@ -68,7 +68,16 @@ async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply
 }
 
 const collectInto = (sealed: ArrayBuffer[]): Sink => ({
-  write: async (bytes) => void sealed.push(new Uint8Array(bytes).buffer),
+  async write(...parts) {
+    // `Buffer.concat` may return a view of Node's pool, which cannot be transferred.
+    const joined = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+    let at = 0;
+    for (const part of parts) {
+      joined.set(part, at);
+      at += part.length;
+    }
+    sealed.push(joined.buffer);
+  },
   finish: async () => undefined,
   abort: async () => undefined,
 });

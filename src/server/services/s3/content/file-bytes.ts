@@ -115,12 +115,16 @@ export class FileSink implements Sink {
     this.#path = path;
   }
 
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(...parts: Uint8Array[]): Promise<void> {
     this.#file ??= await open(this.#path, 'wx', FILE_MODE);
     this.#writes += 1;
     if (this.#writes % SYNC_EVERY === 0) await this.#startSync(this.#file);
-    await writeWhole(this.#file, bytes, this.#size);
-    this.#size += bytes.length;
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    const { bytesWritten } = await this.#file.writev(parts, this.#size);
+    // On an almost full disk, a write stores only some of the bytes and reports no error.
+    if (bytesWritten < length)
+      await writeWhole(this.#file, Buffer.concat(parts).subarray(bytesWritten), this.#size + bytesWritten);
+    this.#size += length;
   }
 
   async finish(): Promise<void> {

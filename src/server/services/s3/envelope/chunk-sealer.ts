@@ -3,43 +3,64 @@
  * Misuse-Resistance", section 7) over chunks of 64 KiB. Takes plaintext in pieces of any size; a chunk is
  * sealed only once it is known whether more follows.
  */
-import { Batch } from './batch.ts';
-import { sealTo } from './gcm.ts';
+import { sealChunk } from './gcm.ts';
 import { CHUNK_SIZE, chunkNonce } from './layout.ts';
 
-/** Encrypts one stream. Nonces count from zero, so the key MUST NOT be used for another stream. */
+/** Small objects are frequent, and do not need the memory for a whole chunk. */
+const SMALL = 8 * 1024;
+
+/**
+ * Encrypts one stream. Nonces count from zero, so the key MUST NOT be used for another stream. Its methods
+ * return the next sealed bytes as new buffers, which the caller owns.
+ */
 export class ChunkSealer {
   readonly #key: Uint8Array;
-  readonly #pending = new Batch(CHUNK_SIZE);
+  /** Its first `#size` bytes are the plaintext of the next chunk. */
+  #pending = Buffer.allocUnsafe(SMALL);
+  #size = 0;
   #index = 0;
 
   constructor(key: Uint8Array) {
     this.#key = key;
   }
 
-  /** Encrypts the piece and appends the completed chunks to `ready`. It keeps no reference to the piece. */
-  push(piece: Buffer, ready: Batch): void {
+  /** Returns the chunks that the piece completes. It keeps no reference to the piece. */
+  push(piece: Buffer): Buffer[] {
+    const sealed: Buffer[] = [];
     for (let at = 0; at < piece.length; ) {
-      if (this.#pending.size === CHUNK_SIZE) this.#sealPending(false, ready);
-      const part = piece.subarray(at, at + CHUNK_SIZE - this.#pending.size);
+      if (this.#size === CHUNK_SIZE) sealed.push(...this.#sealPending(false));
+      const part = piece.subarray(at, at + CHUNK_SIZE - this.#size);
       at += part.length;
       // A full chunk that is known not to be the last can be sealed without buffering it.
-      if (part.length === CHUNK_SIZE && at < piece.length) this.#seal(part, false, ready);
-      else this.#pending.add(part);
+      if (part.length === CHUNK_SIZE && at < piece.length) sealed.push(...this.#seal(part, false));
+      else this.#keep(part);
     }
+    return sealed;
   }
 
-  finish(ready: Batch): void {
-    this.#sealPending(true, ready);
+  /** Returns the last chunk. */
+  finish(): Buffer[] {
+    return this.#sealPending(true);
   }
 
-  #sealPending(last: boolean, ready: Batch): void {
-    this.#seal(this.#pending.bytes, last, ready);
-    this.#pending.clear();
+  #keep(part: Buffer): void {
+    if (this.#size + part.length > this.#pending.length) {
+      const whole = Buffer.allocUnsafeSlow(CHUNK_SIZE);
+      this.#pending.copy(whole, 0, 0, this.#size);
+      this.#pending = whole;
+    }
+    this.#size += part.copy(this.#pending, this.#size);
   }
 
-  #seal(chunk: Buffer, last: boolean, ready: Batch): void {
-    sealTo((part) => ready.add(part), this.#key, chunkNonce(this.#index, last), chunk);
+  #sealPending(last: boolean): Buffer[] {
+    const chunk = this.#pending.subarray(0, this.#size);
+    this.#size = 0;
+    return this.#seal(chunk, last);
+  }
+
+  #seal(chunk: Buffer, last: boolean): Buffer[] {
+    const nonce = chunkNonce(this.#index, last);
     this.#index += 1;
+    return sealChunk(this.#key, nonce, chunk);
   }
 }

@@ -1,25 +1,14 @@
 /** AES-256-GCM (base/crypto/gcm.ts) for the parts of an object file. */
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../../base/crypto/gcm.ts';
-import { release } from './release.ts';
 
 export { FIXED_NONCE, GCM_TAG_SIZE as TAG_SIZE } from '../../../../base/crypto/gcm.ts';
 
 const NO_AAD = Buffer.alloc(0);
 
-/**
- * Encrypts, and passes ciphertext and tag to `take`, which MUST copy them: their memory is released
- * afterwards.
- */
-export function sealTo(
-  take: (part: Buffer) => void,
-  key: Uint8Array,
-  nonce: Uint8Array,
-  plaintext: Uint8Array,
-): void {
+/** Returns ciphertext and tag separately, because joining them would copy the chunk. */
+export function sealChunk(key: Uint8Array, nonce: Uint8Array, plaintext: Uint8Array): Buffer[] {
   const { ciphertext, tag } = gcmEncrypt(key, nonce, NO_AAD, plaintext);
-  take(ciphertext);
-  release(ciphertext);
-  take(tag);
+  return [ciphertext, tag];
 }
 
 /**

@@ -22,7 +22,7 @@ export interface Source {
 /** Receives the bytes of a sealed object in order. Each call MUST have settled before the next. */
 export interface Sink {
   /** The caller may reuse the bytes once this has settled. */
-  write(bytes: Uint8Array): Promise<void>;
+  write(...parts: Uint8Array[]): Promise<void>;
   /** Resolves when the bytes are durable. */
   finish(): Promise<void>;
   /** Discards what was written. */

@@ -5,19 +5,17 @@
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
-import { Batch } from './batch.ts';
 import type { ObjectBinding } from './binding.ts';
 import { ChunkSealer } from './chunk-sealer.ts';
-import { encodeHeader, MANIFEST_MAX, SALT_SIZE, SEALED_CHUNK_SIZE } from './layout.ts';
+import { CHUNK_SIZE, encodeHeader, SALT_SIZE } from './layout.ts';
 import { encodeManifest, type Manifest } from './manifest.ts';
 import type { ObjectKey } from './object-key.ts';
 import { PACKED_MAX } from './pack-location.ts';
+import { release } from './release.ts';
 import type { Sink } from './sealed-bytes.ts';
 
 /** The number of bytes per write. */
 const BATCH = 1024 * 1024;
-/** A batch can overshoot by one chunk, and the last batch also holds the final chunk and the manifest. */
-const BATCH_MEMORY = BATCH + 2 * SEALED_CHUNK_SIZE + MANIFEST_MAX;
 
 /** The header and key of a new stream. They can be sent to another thread. */
 export interface StreamStart {
@@ -53,9 +51,10 @@ export class SealedFile {
   readonly #streamKey: Uint8Array;
   readonly #sealer: ChunkSealer;
   readonly #gmac = new Gmac();
-  #ready = new Batch(BATCH_MEMORY);
-  /** The batch that is being written, or the last one. */
-  #written: Batch | undefined;
+  /** The next batch. The sink gets the buffers that the cipher returned, without a copy. */
+  readonly #ready: Uint8Array[] = [];
+  #readyBytes = 0;
+  /** The write of the previous batch. */
   #writing: Promise<void> | undefined;
 
   constructor({ ownFile, header, streamKey }: SealedFileOptions, sink: Sink) {
@@ -63,13 +62,13 @@ export class SealedFile {
     this.#ownFile = ownFile;
     this.#streamKey = streamKey;
     this.#sealer = new ChunkSealer(streamKey);
-    this.#ready.add(header);
+    this.#add([header]);
   }
 
   /** Copies the piece. If it returns a promise, the caller MUST wait for it before the next call. */
   write(piece: Buffer): Promise<void> | undefined {
-    this.#sealer.push(piece, this.#ready);
-    return this.#ready.size >= BATCH ? this.#flush() : undefined;
+    this.#add(this.#sealer.push(piece));
+    return this.#readyBytes >= BATCH ? this.#flush() : undefined;
   }
 
   /**
@@ -77,18 +76,16 @@ export class SealedFile {
    * finished.
    */
   async finish(sealedManifest: Uint8Array): Promise<Buffer | undefined> {
-    this.#sealer.finish(this.#ready);
-    this.#ready.add(sealedManifest);
+    this.#add([...this.#sealer.finish(), sealedManifest]);
     this.#streamKey.fill(0);
-    const isSmall = this.#written === undefined && this.#ready.size <= PACKED_MAX;
+    const isSmall = this.#writing === undefined && this.#readyBytes <= PACKED_MAX;
     if (isSmall && !this.#ownFile) {
-      this.#gmac.update(this.#ready.bytes);
-      return this.#ready.bytes;
+      const whole = Buffer.concat(this.#ready);
+      this.#gmac.update(whole);
+      return whole;
     }
     await this.#flush();
     await this.#writing;
-    this.#ready.release();
-    this.#written?.release();
     await this.#sink.finish();
     return undefined;
   }
@@ -105,15 +102,23 @@ export class SealedFile {
     await this.#sink.abort();
   }
 
+  #add(parts: readonly Uint8Array[]): void {
+    for (const part of parts) {
+      this.#ready.push(part);
+      this.#readyBytes += part.length;
+    }
+  }
+
   /** Waits for the previous write, then starts writing the current batch. */
   async #flush(): Promise<void> {
-    this.#gmac.update(this.#ready.bytes);
+    const batch = this.#ready.splice(0);
+    this.#readyBytes = 0;
+    for (const part of batch) this.#gmac.update(part);
     await this.#writing;
-    const batch = this.#ready;
-    this.#ready = this.#written ?? new Batch(BATCH_MEMORY);
-    this.#ready.clear();
-    this.#written = batch;
-    this.#writing = this.#sink.write(batch.bytes);
+    this.#writing = this.#sink.write(...batch).then(() => {
+      // Header and manifest belong to the caller, and are smaller than a chunk.
+      for (const part of batch) if (part.length === CHUNK_SIZE) release(part);
+    });
     // The next flush, `finish` or `abort` awaits the write.
     this.#writing.catch(() => undefined);
   }

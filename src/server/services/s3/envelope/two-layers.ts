@@ -2,7 +2,6 @@
  * The second layer of DSSE-KMS: a sealed object whose content is a sealed object, each under a key of its own
  * (docs/internals/formats/stored-object.md, "Two layers").
  */
-import { Batch } from './batch.ts';
 import type { ObjectBinding } from './binding.ts';
 import { ChunkSealer } from './chunk-sealer.ts';
 import { MANIFEST_MAX, manifestOffset } from './layout.ts';
@@ -32,11 +31,8 @@ export function parseEnd(end: Buffer): Buffer | undefined {
   return size <= MANIFEST_MAX ? end.subarray(0, size) : undefined;
 }
 
-/** The number of bytes to collect before yielding. */
-const BATCH = 256 * 1024;
-
 /**
- * Yields the sealed inner object. `finish` is called once, after the last byte, with the size of the
+ * Yields the sealed inner object in buffers that the caller owns. `finish` is called once, after the last byte, with the size of the
  * plaintext.
  */
 export async function* sealInner(
@@ -47,24 +43,16 @@ export async function* sealInner(
 ): AsyncGenerator<Buffer> {
   const stream = startStream(key);
   const sealer = new ChunkSealer(stream.streamKey);
-  const ready = new Batch(2 * BATCH);
-  const take = (): Buffer => {
-    const taken = Buffer.from(ready.bytes);
-    ready.clear();
-    return taken;
-  };
   try {
-    ready.add(stream.header);
+    yield Buffer.from(stream.header);
     let size = 0;
     for await (const piece of plaintext) {
       size += piece.length;
-      sealer.push(piece, ready);
-      if (ready.size >= BATCH) yield take();
+      yield* sealer.push(piece);
     }
     const manifest = finish(size);
-    sealer.finish(ready);
-    ready.add(encodeEnd(endStream(key, binding, stream, manifest)));
-    yield take();
+    yield* sealer.finish();
+    yield encodeEnd(endStream(key, binding, stream, manifest));
   } finally {
     stream.streamKey.fill(0);
   }

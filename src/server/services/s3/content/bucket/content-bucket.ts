@@ -74,8 +74,8 @@ export class ContentBucket {
   sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
     const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);
     async function* chunks(): AsyncGenerator<Uint8Array> {
-      for await (const { bytes, taken } of pipe) {
-        yield bytes;
+      for await (const { parts, taken } of pipe) {
+        yield* parts;
         taken();
       }
     }
@@ -90,8 +90,8 @@ export class ContentBucket {
       return upload;
     };
     return {
-      async write(bytes) {
-        await Promise.race([start(), new Promise((taken) => pipe.write({ bytes, taken }))]);
+      async write(...parts) {
+        await Promise.race([start(), new Promise((taken) => pipe.write({ parts, taken }))]);
       },
       async finish() {
         pipe.end();
