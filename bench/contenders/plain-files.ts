@@ -15,6 +15,15 @@ const server = (name: string, about: string, program: string, ...more: readonly 
   credentials: anyCredentials,
 });
 
-export const plainFiles = server('plain-files', 'node:http that keeps bodies as plain files; the yardstick', PLAIN);
-export const plainSynced = server('plain-synced', 'the same, each file synced before its answer', PLAIN, 'sync');
+export const plainFiles = server(
+  'plain-files',
+  'node:http that keeps bodies as plain files; the yardstick',
+  PLAIN,
+);
+export const plainSynced = server(
+  'plain-synced',
+  'the same, each file synced before its answer',
+  PLAIN,
+  'sync',
+);
 export const floor = server('floor', 'synced plain files, plus AES-GCM, MD5 and CRC-64', 'floor-server.ts');

@@ -24,7 +24,9 @@ const lost = { lost: 1, lostRows: ['note a'] };
 function setUp(read: () => Promise<Buffer> = async () => BYTES) {
   const server = memoryServer();
   const { source, repository } = server;
-  source.bucket = { locate: () => ({ readSmall: read, readInto: read, open: async () => ({ fill: read, close: ignore }) }) };
+  source.bucket = {
+    locate: () => ({ readSmall: read, readInto: read, open: async () => ({ fill: read, close: ignore }) }),
+  };
   async function write(rows: Iterable<Row>) {
     const { lost, lostRows } = await new ContentWriter(repository, source, 'content/1', true).write(rows);
     return lost === 0 ? 'complete' : { lost, lostRows };

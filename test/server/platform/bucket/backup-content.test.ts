@@ -28,7 +28,13 @@ async function copy(length: number) {
     fill: async (buffer: Buffer, at: number) => buffer.fill(0).subarray(0, length - at),
     close: async () => undefined,
   };
-  const bucket = { locate: () => ({ open: async () => source, readSmall: () => assert.fail(), readInto: () => assert.fail() }) };
+  const bucket = {
+    locate: () => ({
+      open: async () => source,
+      readSmall: () => assert.fail(),
+      readInto: () => assert.fail(),
+    }),
+  };
   const gmac = new Gmac().update(Buffer.alloc(length)).digest();
   const ref = contentFile({ generation, gmac, size: SIZE });
   const isCopied = await new BucketContent(bucket, repository, (work) => work()).copy(

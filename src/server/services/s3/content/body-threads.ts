@@ -22,7 +22,7 @@ import { FileSink } from './file-bytes.ts';
  */
 const SLOTS = 2;
 const SLOT_SIZE = 512 * 1024;
-/** A thread is sent this many slots at a time, and one account half of them. The others wait for their turn. */
+/** A thread is sent this many slots at a time, and one account half of them. The others wait their turn. */
 const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;

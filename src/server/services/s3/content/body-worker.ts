@@ -52,7 +52,10 @@ async function performNext(
     case 'write':
     case 'digests':
       await writer.write(body.memory.subarray(request.start, request.start + request.size));
-      return { sealed: sealed.splice(0), ...(request.do === 'digests' && { digests: await writer.digests() }) };
+      return {
+        sealed: sealed.splice(0),
+        ...(request.do === 'digests' && { digests: await writer.digests() }),
+      };
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);

@@ -43,7 +43,8 @@ export const inFile = (path: string): SealedBytes => ({
     // As for a small file, opening and closing take less time than passing them to the thread pool.
     const fd = openSync(path, READ_ONLY);
     try {
-      return await fillFrom((...range) => readAt(fd, ...range), sizeOf(fd, path))(buffer, 0);
+      const fill = fillFrom((...range) => readAt(fd, ...range), sizeOf(fd, path));
+      return await fill(buffer, 0);
     } finally {
       closeSync(fd);
     }
@@ -51,7 +52,10 @@ export const inFile = (path: string): SealedBytes => ({
   async open() {
     const file = await open(path, READ_ONLY);
     try {
-      return { fill: fillFrom((...range) => file.read(...range), sizeOf(file.fd, path)), close: () => file.close() };
+      return {
+        fill: fillFrom((...range) => file.read(...range), sizeOf(file.fd, path)),
+        close: () => file.close(),
+      };
     } catch (error) {
       await file.close();
       throw error;

@@ -4,7 +4,7 @@
 export interface SealedBytes {
   /** Returns the first bytes, up to `maxBytes`. A file is read synchronously, so the number MUST be small. */
   readSmall(maxBytes: number): Buffer | Promise<Buffer>;
-  /** Like `open`, one `fill` from the start and `close`, but cheaper. The object MUST be about as large. */
+  /** Reads an object of at most a few MiB, like `open`, one `fill` from the start and `close`. */
   readInto(buffer: Buffer): Promise<Buffer>;
   /** The caller MUST close the source. */
   open(): Promise<Source>;

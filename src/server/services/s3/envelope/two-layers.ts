@@ -32,8 +32,8 @@ export function parseEnd(end: Buffer): Buffer | undefined {
 }
 
 /**
- * Yields the sealed inner object in buffers that the caller owns. `finish` is called once, after the last byte, with the size of the
- * plaintext.
+ * Yields the sealed inner object in buffers that the caller owns. `finish` is called once, after the last
+ * byte, with the size of the plaintext.
  */
 export async function* sealInner(
   plaintext: AsyncIterable<Buffer>,

@@ -63,7 +63,10 @@ export class ContentBucket {
     const open = () => new RangedSource(this.client, generation);
     return {
       readSmall: (maxBytes) => open().fill(Buffer.allocUnsafe(maxBytes), 0),
-      readInto: (buffer) => open().fill(buffer, 0),
+      readInto(buffer) {
+        const source = open();
+        return source.fill(buffer, 0).finally(() => source.close());
+      },
       open: async () => open(),
     };
   }
