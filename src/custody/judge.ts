@@ -45,6 +45,7 @@ export interface Judged {
   readonly classes: Classes;
   readonly everybody: readonly string[];
   readonly materials: readonly string[];
+  /** The places with an encrypted secret. Of those that differ only in name, it has the first. */
   readonly lockedPlaces: readonly string[];
   readonly now: { readonly clauses: readonly Clause[]; readonly ways: Ways };
   /** The same object as `now` if there are no `chooses` or `unlocks` facts. */
@@ -67,15 +68,14 @@ export function judge(given: Facts, subject: Subject): Judged {
   const world = new World({ at, facts: relevant });
   const everybody = [...partiesIn(relevant), UNKNOWN_PARTY];
   const classes = new Classes(signatures(relevant, everybody));
-  const lockedPlaces = [
-    ...new Set(stillStored(world).flatMap(({ place, under }) => (under === CLEAR ? [] : [place]))),
-  ].sort();
+  const locked = stillStored(world).flatMap(({ place, under }) => (under === CLEAR ? [] : [place]));
+  const lockedPlaces = firstOfEachKind([...new Set(locked)].sort(), relevant);
   const goalClauses = goals(materials, keys);
   const solve = (clauses: readonly Clause[]) =>
     leastFixpoint([...clauses, ...goalClauses], classes, everybody);
   const solveWithOpenings = (clauses: readonly Clause[]) => {
     const all = [...clauses, ...goalClauses];
-    const opened = lockedPlaces.flatMap((place) => openingClauses(all, place));
+    const opened = openingClauses(all, lockedPlaces);
     return { clauses: [...all, ...opened], ways: leastFixpoint([...all, ...opened], classes, everybody) };
   };
   const now = solveWithOpenings(clausesNow(world));
@@ -91,6 +91,20 @@ export function judge(given: Facts, subject: Subject): Judged {
     nextStart: canChangeAtNextStart(world) ? solveWithOpenings(clausesFromNextStart(world)) : now,
     solve,
   };
+}
+
+/**
+ * Returns the places without those whose facts equal an earlier one's except for the name. Opening them gives
+ * the same verdicts. An HSM cluster has 90 daily backups, and to derive the openings of each would make the
+ * work grow with the square of their number.
+ */
+function firstOfEachKind(places: readonly string[], facts: Facts['facts']): readonly string[] {
+  const texts = facts.map((fact) => JSON.stringify(fact));
+  const kinds = Map.groupBy(places, (place) => {
+    const name = JSON.stringify(place);
+    return texts.flatMap((text) => (text.includes(name) ? text.replaceAll(name, '') : [])).join();
+  });
+  return [...kinds.values()].flatMap((same) => same.slice(0, 1));
 }
 
 const canChangeAtNextStart = (world: World): boolean =>

@@ -59,10 +59,11 @@ export function leastFixpoint(
   return ways;
 }
 
-function dependentsOf(clauses: readonly Clause[]): ReadonlyMap<Atom, readonly Clause[]> {
+/** Returns for each atom the clauses that have it in their body. */
+export function dependentsOf(clauses: readonly Clause[]): ReadonlyMap<Atom, readonly Clause[]> {
   const dependents = new Map<Atom, Clause[]>();
   for (const clause of clauses) {
-    for (const atom of clause.body) dependents.set(atom, [...(dependents.get(atom) ?? []), clause]);
+    for (const atom of clause.body) dependents.getOrInsert(atom, []).push(clause);
   }
   return dependents;
 }

@@ -1,26 +1,33 @@
 /** Rule 23: finds the other parties that an actor needs. */
 import { type Coalition, coversAny, difference, minimalCoalitions } from '../evaluate/coalition.ts';
-import type { Ways } from '../evaluate/fixpoint.ts';
+import { dependentsOf, type Ways } from '../evaluate/fixpoint.ts';
 import { type Atom, type Clause, reads, ruleNumbers } from './clause.ts';
 
 /** Returns a variant of the atom that holds only if its derivation decrypts a copy stored in `place`. */
 export const opening = (place: string, atom: Atom): Atom => `${atom} by opening ${place}` as Atom;
 
 /**
- * Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in `place`.
+ * Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in a place.
+ * Clauses that such a decryption cannot lead to are left out.
  */
-export function openingClauses(clauses: readonly Clause[], place: string): readonly Clause[] {
-  const decryptions = clauses
-    .filter(({ rule, body }) => rule === ruleNumbers.lockedCopyRevealsSecret && body.includes(reads(place)))
-    .map((clause) => ({ ...clause, head: opening(place, clause.head) }));
-  const consequences = clauses.flatMap((clause) =>
-    clause.body.map((through) => ({
-      ...clause,
-      head: opening(place, clause.head),
-      body: clause.body.map((atom) => (atom === through ? opening(place, atom) : atom)),
-    })),
-  );
-  return [...decryptions, ...consequences];
+export function openingClauses(clauses: readonly Clause[], places: readonly string[]): readonly Clause[] {
+  const dependents = dependentsOf(clauses);
+  return places.flatMap((place) => {
+    const decryptions = (dependents.get(reads(place)) ?? []).filter(
+      ({ rule }) => rule === ruleNumbers.lockedCopyRevealsSecret,
+    );
+    const following = new Set(decryptions.map(({ head }) => head));
+    for (const atom of following) for (const { head } of dependents.get(atom) ?? []) following.add(head);
+    const consequences = clauses.flatMap((clause) =>
+      clause.body
+        .filter((through) => following.has(through))
+        .map((through) => ({
+          ...clause,
+          body: clause.body.map((atom) => (atom === through ? opening(place, atom) : atom)),
+        })),
+    );
+    return [...decryptions, ...consequences].map((each) => ({ ...each, head: opening(place, each.head) }));
+  });
 }
 
 /** The input of rule 23. */

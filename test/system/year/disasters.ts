@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { HOUR_MS, skip } from './clock.ts';
 import type { Customer } from './customer.ts';
+import { periods } from './options.ts';
 import type { Site } from './site.ts';
 
 /** `customer` is chosen at random, for a disaster that concerns one. */
@@ -29,7 +30,7 @@ async function switchOff(site: Site, days: number): Promise<void> {
   await site.startAll();
 }
 
-/** Follows docs/operate/legal-orders.md. Every other order is kept from the tenant for some weeks. */
+/** Follows docs/operate/legal-orders.md. Every other order is kept from the tenant for a time. */
 async function followOrder(site: Site, { tenant, objects }: Customer): Promise<void> {
   const { operator } = site;
   const name = `order-${Date.now()}`;
@@ -38,7 +39,7 @@ async function followOrder(site: Site, { tenant, objects }: Customer): Promise<v
   writeFileSync(join(cwd, 'warrant.pdf'), 'a warrant');
   const shell = (script: string) => execFileSync('sh', ['-c', script], { cwd, stdio: 'pipe' }).toString();
   const recipient = shell('age-keygen -o court.key && age-keygen -y court.key').trim();
-  const delay = tenant.random.pick([0, 25]) * DAY_MS;
+  const delay = tenant.random.pick([0, periods.notice]) * DAY_MS;
   const notice = Date.now() + delay;
   const { stdout } = await operator.run(
     `orders open s3://${objects.papers} --account ${tenant.account} --authority Court --law DE ` +

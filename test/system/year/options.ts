@@ -16,7 +16,7 @@ export const { values: options } = parseArgs({
   },
 });
 
-/** In days: the retentions, the life of a domain key, and the intervals at which people run checks. */
+/** In days: the retentions, the life of a domain key, the delay of a notice and the pace of checks. */
 export const periods = options['short-periods']
-  ? { log: 12, backup: 3, domainKey: 8, tenantCheck: 2, operatorCheck: 7, drill: 14 }
-  : { log: 60, backup: 7, domainKey: 30, tenantCheck: 14, operatorCheck: 30, drill: 90 };
+  ? { log: 12, backup: 3, domainKey: 8, notice: 5, tenantCheck: 2, operatorCheck: 7, drill: 14 }
+  : { log: 60, backup: 7, domainKey: 30, notice: 25, tenantCheck: 14, operatorCheck: 30, drill: 90 };
