@@ -9,7 +9,7 @@ import { setImmediate } from 'node:timers/promises';
 import { JsonLog } from '../../../src/base/log.ts';
 import { CallProcess } from '../../../src/base/processes/call-process.ts';
 import { ReplacedError } from '../../../src/server/backup/errors.ts';
-import { getBackup } from '../../../src/server/backup/record.ts';
+import { backupTable, getBackup } from '../../../src/server/backup/record.ts';
 import type { UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { IDENTITY_FILE } from '../../../src/server/backup/repository/repository.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
@@ -168,6 +168,19 @@ test('one lone snapshot is written at a time, and its name is durable when it is
   assert.equal(second, undefined);
   assert.equal((await getBackup(source.rows, first?.id ?? ''))?.value.status, 'Complete');
   assert.ok(existsSync(join(cutPower(), 'first', IDENTITY_FILE)));
+});
+
+test('a lone snapshot that a kill has interrupted is removed, and recorded as failed', async (t) => {
+  const { folder, snapshots, source } = await setUpLoneSnapshots(t);
+  // Start the repository's real process.
+  t.mock.restoreAll();
+  const record = { id: 'a', path: join(folder, 'killed'), created: 0, status: 'Running' } as const;
+  const partial = `${record.path}.a.partial`;
+  await mkdir(join(partial, 'points'), { recursive: true });
+  await source.rows.commit(backupTable.insert(record.id, record));
+  await snapshots.recover();
+  assert.equal(existsSync(partial), false);
+  assert.equal((await getBackup(source.rows, record.id))?.value.status, 'Failed');
 });
 
 test('the captures of a lone snapshot are dropped, unless a repository needs them', async (t) => {
