@@ -44,6 +44,9 @@ export async function checkOut(commit: string): Promise<string> {
   return folder;
 }
 
+/** The second is that of 0.3.0. */
+const BUILD_SCRIPTS = ['tools/release/build.ts', 'tools/build.mjs'];
+
 /** Like `checkOut`, and builds the bundle that the commit ships. */
 export async function buildCommit(commit: string): Promise<string> {
   const folder = await checkOut(commit);
@@ -53,7 +56,9 @@ export async function buildCommit(commit: string): Promise<string> {
   mkdirSync(dirname(node), { recursive: true });
   rmSync(node, { force: true });
   symlinkSync(process.execPath, node);
-  await runToEnd(process.execPath, [join(folder, 'tools', 'release', 'build.ts')]);
+  const script = BUILD_SCRIPTS.map((path) => join(folder, path)).find(existsSync);
+  if (script === undefined) throw new UsageError(`${commit} has no bundle to compare with.`);
+  await runToEnd(process.execPath, [script]);
   return folder;
 }
 

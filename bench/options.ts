@@ -97,7 +97,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   --only A,B         groups, or contenders of them (default all; what they are compared with is always measured):
                      ${listed(choices).join('\n                     ')}
   --against COMMIT   alternates between the working tree and a commit, and prints the ratio of their requests per
-                     CPU-second with its quartiles, for the groups kms, key-pairs and s3. It changes the defaults to:
+                     CPU-second with its quartiles, for the groups kms, key-pairs and s3, and that of the time
+                     that a clone takes to start. It changes the defaults to:
                      ${againstDefaults.join(' ')}
   --json             prints the JSON that is written to bench/results/ rather than the table
   --help             prints this`;

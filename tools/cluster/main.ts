@@ -29,6 +29,8 @@ const options = new Command('npm run cluster --')
 const stopping = Promise.withResolvers<undefined>();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect'])
   process.on(signal, () => stopping.resolve(undefined));
+// The launcher may have ended during the build.
+if (process.connected === false) stopping.resolve(undefined);
 
 function chooseFolder(started: AsyncDisposableStack): string {
   if (options.data !== undefined) return resolve(options.data);
