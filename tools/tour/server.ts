@@ -5,9 +5,8 @@ import { readFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { cloneProgram } from '../bootstrap/program.mjs';
+import { cloneProgram, compileCacheOf } from '../bootstrap/program.mjs';
 
-const main = await cloneProgram();
 const HEALTHY_WITHIN_MS = 60_000;
 const POLL_MS = 20;
 
@@ -41,11 +40,18 @@ function keep(chunk: string): void {
   recentOutput.splice(0, recentOutput.length - LAST_LINES);
 }
 
-function start(args: readonly string[], env: Readonly<Record<string, string>> = {}): ChildProcess {
+let program: Promise<string> | undefined;
+
+async function start(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<ChildProcess> {
+  program ??= cloneProgram();
+  const main = await program;
   if (ending) throw new Error('the tour is ending');
   const child = spawn(process.execPath, [main, ...args], {
     // The child must not inherit the caller's settings or credentials.
-    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE ?? '', ...env },
+    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: compileCacheOf(main), ...env },
     // The channel closes when the tour is killed, and the server then stops too.
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
@@ -71,7 +77,7 @@ export async function stopAll(): Promise<void> {
 
 /** Starts a server on a free port and waits until it is healthy. Rejects if it fails to start. */
 export async function serve({ data, config, hasConsole, env = {} }: ServerOptions): Promise<Server> {
-  const child = start(
+  const child = await start(
     [
       'serve',
       '--data',
@@ -94,8 +100,11 @@ export async function serve({ data, config, hasConsole, env = {} }: ServerOption
 }
 
 /** Starts `lockholm hsm host`, and returns its address. */
-export const startHsmHost = (data: string): Promise<string> =>
-  awaitOutput(start(['hsm', 'host', '--data', data, '--listen', 'localhost:0']), / keeps HSMs at (\S+) /);
+export const startHsmHost = async (data: string): Promise<string> =>
+  awaitOutput(
+    await start(['hsm', 'host', '--data', data, '--listen', 'localhost:0']),
+    / keeps HSMs at (\S+) /,
+  );
 
 /** Returns a port of this machine that is free at the moment. */
 export async function freePort(): Promise<number> {
@@ -143,7 +152,7 @@ async function credentialsIn(data: string): Promise<Server['credentials']> {
 
 /** Runs `lockholm <args>` and returns its standard output. Rejects with its standard error if it fails. */
 export async function lockholm(...args: readonly string[]): Promise<string> {
-  const child = start(args);
+  const child = await start(args);
   const output = { stdout: '', stderr: '' };
   for (const stream of ['stdout', 'stderr'] as const)
     child[stream]?.on('data', (chunk: string) => {
