@@ -34,7 +34,7 @@ async function list(options: TaskOptions): Promise<void> {
     return print('The account has no machine. To add one, run there: lockholm hsm host --profile NAME');
   printFacts(
     listed.Machines.map(
-      ({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added, Provider, GivenUp }) => [
+      ({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added, Provider, GivenUp, Lacks }) => [
         MachineId,
         `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
         Connected ? 'connected' : GivenUp === undefined ? (Problem ?? 'not connected') : 'given up',
@@ -42,6 +42,7 @@ async function list(options: TaskOptions): Promise<void> {
         Provider === OWN_HARDWARE
           ? 'your own'
           : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
+        ...(Lacks === undefined ? [] : [Lacks]),
       ],
     ),
   );

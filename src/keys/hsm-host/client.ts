@@ -48,6 +48,11 @@ const DEADLINE_MS = 120_000;
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 15_000;
 const NO_TARGET = { kind: 'none', recipient: '' } as const;
+/** What a tenant misses while its machine speaks a version of the messages below each of these. */
+const FEATURES = [
+  { version: 4, name: 'backups of new keys off the machine' },
+  { version: 6, name: 'a quorum for exports' },
+] as const;
 const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
 
 /**
@@ -92,6 +97,14 @@ export class HostClient {
   /** The id of the host's machine; undefined if it is the server's own, or not connected. */
   get machineId(): string | undefined {
     return this.#machineId;
+  }
+
+  /** A sentence on what the connected machine lacks because it runs an earlier release; otherwise undefined. */
+  get lacks(): string | undefined {
+    if (this.#machineId === undefined) return undefined;
+    const missing = FEATURES.filter(({ version }) => this.#version < version).map(({ name }) => name);
+    if (missing.length === 0) return undefined;
+    return `The machine runs an earlier Lockholm. Until it is upgraded, it lacks ${missing.join(', and ')}.`;
   }
 
   get isClosed(): boolean {

@@ -17,11 +17,12 @@ import { parse, stringify } from 'yaml';
 import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { read, root } from '../../house/source.ts';
 import { lockholmFunction, shellBlocks } from '../../support/documents.ts';
+import { earlierPackage } from '../../support/earlier-release.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres.ts';
 import { requireNamespaces } from '../../support/programs.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './containers/clients.ts';
-import { builtImages, PUSHED_IMAGE } from './containers/images.ts';
+import { builtImages, earlierImage, PUSHED_IMAGE } from './containers/images.ts';
 import { startKubernetes } from './containers/kubernetes.ts';
 import { enterNamespaces, MACHINE_ADDRESS } from './containers/namespaces.ts';
 import { attempt, eventually, shell, startDaemon } from './containers/shell.ts';
@@ -42,6 +43,7 @@ await requireNamespaces(
   'postgres',
 );
 const images = await builtImages();
+const earlier = await earlierImage(images.lockholm);
 await enterNamespaces();
 
 const GUIDE = 'docs/operate/kubernetes.md';
@@ -62,7 +64,11 @@ await run(`${NEW_CERTIFICATE} -subj /CN=authority -keyout ca.key -out ca.pem`);
 await Promise.all([issueCertificate('tls'), issueCertificate('backend')]);
 const ca = inFolder('ca.pem');
 
-await Promise.all([startKubernetes([images.lockholm, images.pause]), startDatabase(), startBucket()]);
+await Promise.all([
+  startKubernetes([images.lockholm, images.pause, earlier]),
+  startDatabase(),
+  startBucket(),
+]);
 await shell(`ctr --namespace k8s.io images tag localhost/lockholm:latest ${PUSHED_IMAGE} ${PUSHED_IMAGE}-next
   kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
 
@@ -70,7 +76,7 @@ await shell(`ctr --namespace k8s.io images tag localhost/lockholm:latest ${PUSHE
 async function startDatabase(): Promise<void> {
   const postgres = await startPostgres();
   after(() => postgres.destroy());
-  await sql(postgres.url, 'CREATE DATABASE lockholm');
+  for (const name of ['lockholm', 'earlier']) await sql(postgres.url, `CREATE DATABASE ${name}`);
   await postgres.stop();
   const rules = 'host all all 127.0.0.1/32 scram-sha-256\nhostssl all all all scram-sha-256\n';
   await postgres.start({
@@ -265,5 +271,46 @@ test('the pods use a renewed certificate without a restart', async () => {
       assert.equal(served?.serialNumber, serialNumber);
     });
   assert.equal(await podsField('status.containerStatuses[0].restartCount'), '0 0');
+  await assertEachPodReadsAll();
+});
+
+const upgradeBlock = (text: string): string =>
+  shellBlocks('docs/operate/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
+
+test('an upgrade from 0.3.0 can be rolled back until `admin upgrade`, and no write fails meanwhile', async () => {
+  await run('helm uninstall lockholm --wait; kubectl delete pods --all');
+  written.clear();
+  writeValues();
+  const values = inFolder('values.yaml')
+    .replace('db.example.com/lockholm', 'db.example.com/earlier')
+    .replace('s3://lockholm/objects', 's3://lockholm/earlier');
+  writeFileSync(join(folder, 'values.yaml'), values);
+  accessKey = await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier
+    ${HELM_INSTALL.replace('packaging', 'earlier/packaging')} --set image=localhost/earlier:latest >&2
+    kubectl exec lockholm-0 -- lockholm account create-access-key 000000000000`);
+  await (await clientsOf('service')).s3.send(new CreateBucketCommand({ Bucket: 'orders' }));
+  await underWriter(() => run(`${upgradeBlock('helm upgrade')}\nhelm rollback lockholm --wait`));
+  assert.match(await podsField('spec.containers[0].image'), /^(\S+earlier\S+) \1$/);
+  await assertEachPodReadsAll();
+});
+
+test('the upgrade from 0.3.0 loses no write that was acknowledged', async (t) => {
+  const service = await clientsOf('service');
+  await run(upgradeBlock('helm upgrade'));
+  let isOver = false;
+  let longestMs = 0;
+  const writing = async () => {
+    for (; !isOver; await sleep(200)) {
+      const began = performance.now();
+      await eventually(() => write(service));
+      longestMs = Math.max(longestMs, performance.now() - began);
+    }
+  };
+  const upgrading = run(upgradeBlock('kubectl exec')).finally(() => {
+    isOver = true;
+  });
+  await Promise.all([writing(), upgrading]);
+  t.diagnostic(`the slowest write took ${Math.round(longestMs)} ms, with its repetitions`);
+  assert.equal(await podsField('spec.containers[0].image'), `${PUSHED_IMAGE} ${PUSHED_IMAGE}`);
   await assertEachPodReadsAll();
 });

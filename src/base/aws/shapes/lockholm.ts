@@ -487,6 +487,7 @@ export interface HsmMachine {
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
   readonly Provider?: string | undefined;
+  readonly Lacks?: string | undefined;
   readonly GivenUp?: number | undefined;
   readonly Clusters?: readonly MachineCluster[] | undefined;
 }
@@ -1363,6 +1364,7 @@ const hsmMachine: StructureShape = {
     Connected: flag,
     Problem: text,
     Provider: hostName,
+    Lacks: text,
     GivenUp: time,
     Clusters: machineClusters,
   },

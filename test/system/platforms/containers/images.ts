@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { projectFiles, root } from '../../../house/source.ts';
 import { debianRoot } from '../../../support/debian.ts';
 import { shellBlocks } from '../../../support/documents.ts';
+import { earlierPackage } from '../../../support/earlier-release.ts';
 import { runInNamespaces } from './namespaces.ts';
 import { shell } from './shell.ts';
 
@@ -36,6 +37,27 @@ export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'p
   if (!existsSync(folder)) await build(command, folder);
   const archive = (name: string) => join(folder, `${name}.tar`);
   return { lockholm: archive('lockholm'), postgres: archive('postgres'), pause: archive('pause') };
+}
+
+/**
+ * Returns the path of an archive of `localhost/earlier`: the image in the archive `current`, with the package
+ * of 0.3.0 in place of its own. That version's Containerfile does not build, and its pods need `TMPDIR`.
+ */
+export async function earlierImage(current: string): Promise<string> {
+  const archive = join(dirname(current), 'earlier.tar');
+  if (existsSync(archive)) return archive;
+  const script = `. '${join(import.meta.dirname, 'podman.sh')}'
+    cd "$TMPDIR"
+    mkdir -p image/lockholm
+    tar -xzf '${await earlierPackage()}' --strip-components 1 -C image/lockholm
+    podman load --quiet --input '${current}'
+    printf '%s\\n' 'FROM localhost/lockholm' 'COPY lockholm /opt/earlier' \\
+      'ENV PATH=/opt/earlier/bin:/usr/bin:/bin TMPDIR=/run/lockholm HOME=/data' > image/Containerfile
+    podman build --quiet --tag localhost/earlier image
+    podman save --quiet --output '${archive}.part' localhost/earlier`;
+  assert.equal(await runInNamespaces(['bash', '-ec', script]), 0, 'The build failed.');
+  renameSync(`${archive}.part`, archive);
+  return archive;
 }
 
 function digestOf(command: string): string {
