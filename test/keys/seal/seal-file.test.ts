@@ -142,3 +142,10 @@ test('an engine takes only one or two whole root keys', async () => {
     assert.throws(() => readRootKeys(file.fd), /wrong size/);
   }
 });
+
+test('a seal is not replaced by one that is too large to be loaded', () => {
+  createSealFile(path);
+  const { sha256 } = loadSeal(path);
+  assert.throws(() => replaceSealFile(path, Buffer.alloc(16 * 1024 * 1024 + 1)), { code: 'refused' });
+  assert.equal(loadSeal(path).sha256, sha256);
+});

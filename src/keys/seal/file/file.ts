@@ -69,9 +69,12 @@ export function createSealFile(path: string, content: string | Buffer = newPlain
 
 /**
  * Atomically creates or replaces a seal. The temporary name is fixed, so that a repetition removes what a
- * crash left.
+ * crash left. Throws SealError rather than write one that `loadSeal` would refuse for its size: a hostile
+ * server could otherwise fill the seal of its key host with the secrets of invented HSM clusters.
  */
 export function replaceSealFile(path: string, content: string | Buffer): void {
+  if (Buffer.byteLength(content) > MAX_SIZE)
+    throw new SealError('refused', `${path} would be larger than a seal may be, so it was not changed.`);
   writeSeal(path, `${path}.new`, content, (temporary) => renameSync(temporary, path));
 }
 
